@@ -3,6 +3,7 @@
 import type { ImportSurvey, Store } from '../../src/config/storage/import-stores.ts';
 import { reserveOf } from '../../src/drivers/storage/reserve-size.ts';
 import type { Session } from '../runtime/session.ts';
+import { checkDevices } from './check-devices.ts';
 import { entryOf, onNodes, type Place, runOp, warningsIn } from './destination.ts';
 import { type ClusterFacts, type GuestImportOptions, type GuestPlan, testCopy } from './plan.ts';
 import { type Shortage, type Staged, shortages } from './space-on-the-way.ts';
@@ -37,6 +38,7 @@ export async function checkPlan(
   plan: GuestPlan,
   options: GuestImportOptions,
 ): Promise<readonly string[]> {
+  await checkDevices(session, plan);
   const [real, test] = opsOf(plan, options);
   const { log } = await runOp(session, real!, { dry_run: true });
   if (test) await runOp(session, test, { dry_run: true });

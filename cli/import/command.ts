@@ -50,6 +50,11 @@ function addOptions(command: Command): Command {
     .option('--list', 'show each guest, what it would lose, and whether all fit')
     .option('--dry-run', 'check the named guests, but change nothing')
     .option('--network <from=to>', "map a source's network to a network or bridge; can be repeated", collect)
+    .option(
+      '--device-map <device=pool>',
+      'replace a passed-through device, such as hostpci0 or 0000:41:00.0, with one of POOL, with POOL:NODE:ADDRESS or with none; can be repeated',
+      collect,
+    )
     .option('--shutdown', 'turn off autostart and HA on the source, and shut the guest down')
     .option('--confirm-stopped', 'confirm that the guest is off, if its state cannot be known')
     .option('--start', 'start the instance afterwards')

@@ -10,6 +10,7 @@ import { type CreateOp, createOp } from '../ovf/create-op.ts';
 import type { OvfNic } from '../ovf/descriptor.ts';
 import { instanceName } from '../ovf/machine-settings.ts';
 import { usageError } from '../runtime/exit-status.ts';
+import { deviceWarnings, type MappedDevice, planDevices } from './device-map.ts';
 import { max_disk_bytes } from './image-chain.ts';
 import { hardwareLosses, keptParams } from './kept-hardware.ts';
 import { ImportError, type SourceGuest } from './types.ts';
@@ -18,6 +19,7 @@ export interface GuestImportOptions extends InstanceAddOptions {
   readonly list?: boolean;
   readonly name?: string;
   readonly network?: readonly string[];
+  readonly deviceMap?: readonly string[];
   readonly shutdown?: boolean;
   readonly confirmStopped?: boolean;
   readonly allowPath?: readonly string[];
@@ -36,6 +38,7 @@ export interface GuestPlan {
   readonly op: CreateOp & { readonly instance_name: string };
   /** For each NIC of the guest, the network or bridge that it will use, unless that is the default. */
   readonly targets: readonly unknown[];
+  readonly devices: readonly MappedDevice[];
   readonly warnings: readonly string[];
 }
 
@@ -137,6 +140,8 @@ export function planGuest(
   if (odd >= 0) throw new ImportError(`disk ${odd} is empty, or larger than ${max_disk_bytes / 2 ** 40} TiB`);
   const is_host_name = /^(?=.{1,200}$)([a-z\d]([a-z\d-]*[a-z\d])?\.)+[a-z]+$/i.test(machine.name);
   const name = options.name ?? (is_host_name ? machine.name.toLowerCase() : instanceName(machine));
+  const devices = planDevices(machine.passed_devices ?? [], options.deviceMap, cluster.feature_level);
+  const skein_devices = devices.flatMap(({ request }) => request ?? []);
   const nics = planNics(machine.nics, cluster, options);
   const kept_nics = nics.flatMap(({ params }) => params ?? []);
   if (machine.disks.length > limits.disks_per_instance || kept_nics.length > limits.nics_per_instance)
@@ -151,21 +156,24 @@ export function planGuest(
     ...opWith(keptParams(keeps_cpus ? machine : resized, cluster.feature_level)),
     instance_name: name,
     nics: kept_nics,
+    ...(skein_devices.length > 0 && { skein_devices }),
   };
   const warnings = [
     ...hardwareLosses(options.nics ? machine : { ...machine, nics: [] }, op.hvparams, content),
     ...nics.flatMap(({ warning }) => warning ?? []),
+    ...devices.flatMap(deviceWarnings),
     ...machine.left_out.map((what) => `not imported: ${what}`),
   ];
   const targets = nics.map(({ params }) => params?.['network'] ?? params?.['link']);
-  return { id, guest, op, targets, warnings };
+  return { id, guest, op, targets, devices, warnings };
 }
 
-/** The throw-away copy of `--test-boot`. */
+/** The throw-away copy of `--test-boot`. It gets no devices, because it would change the data on them. */
 export function testCopy({ op }: GuestPlan): GuestPlan['op'] {
   const [label = '', ...domain] = op.instance_name.split('.');
+  const { skein_devices: _devices, ...rest } = op;
   return {
-    ...op,
+    ...rest,
     instance_name: [`${label.slice(0, 58)}-test`, ...domain].join('.'),
     skein_description: `A throw-away copy of ${op.instance_name} without a network.`,
     hvparams: withoutSmbiosUuid(op.hvparams),

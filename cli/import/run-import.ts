@@ -8,6 +8,7 @@ import { confirm } from '../runtime/confirm.ts';
 import { CliError, type ExitStatus, errorText, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
 import { clusterFacts, runOp } from './destination.ts';
+import { deviceMap, deviceNames } from './device-map.ts';
 import { type Imported, type ImportRun, importGuest, printUndo, warn } from './import-guest.ts';
 import { Interrupt } from './interrupt.ts';
 import { type ClusterFacts, type GuestImportOptions, networkMap, networkNames } from './plan.ts';
@@ -93,6 +94,15 @@ function checkMappings(session: Session, { findings }: Survey, options: GuestImp
   if (unused.length > 0 && options.start && findings.some(({ plan }) => plan?.targets.includes(undefined)))
     throw usageError(`--network: ${unused.join('; ')}`, `one of: ${[...new Set(used)].join(', ')}`);
   warn(session, '--network', unused);
+  const devices = findings.flatMap(
+    ({ plan }) => plan?.guest.machine.passed_devices?.flatMap(deviceNames) ?? [],
+  );
+  const unknown = [...deviceMap(options.deviceMap).keys()].filter((name) => !devices.includes(name));
+  warn(
+    session,
+    '--device-map',
+    unknown.map((name) => `no guest has the device "${name}"`),
+  );
 }
 
 function announce(

@@ -7,6 +7,7 @@ import type { Session } from '../runtime/session.ts';
 import { type Candidate, checkFit, checkPlan, checkRoutes, foresee, judgeShortage } from './check-cluster.ts';
 import { needReadable } from './copy/readable.ts';
 import { mibText } from './copy/staging.ts';
+import { type DeviceRequest, sourcesText } from './device-map.ts';
 import { type ClusterFacts, type GuestImportOptions, type GuestPlan, planGuest } from './plan.ts';
 import { checkStaging, stagingFor } from './prepare-staging.ts';
 import { refuseObstacles } from './source-guard.ts';
@@ -31,8 +32,11 @@ export interface Survey {
 const any_cluster: ClusterFacts = { networks: [], feature_level: Infinity };
 
 function refuseClash({ op }: GuestPlan, earlier: readonly Finding[]): void {
-  const claimsOf = ({ instance_name, nics }: GuestPlan['op']): readonly string[] => [
+  const claimsOf = ({ instance_name, nics, skein_devices = [] }: GuestPlan['op']): readonly string[] => [
     `name ${instance_name}`,
+    ...(skein_devices as readonly DeviceRequest[]).flatMap(({ address }) =>
+      address ? `device ${address}` : [],
+    ),
     ...(nics as readonly { mac?: string }[]).flatMap(({ mac }) =>
       mac?.includes(':') ? `MAC address ${mac}` : [],
     ),
@@ -40,7 +44,10 @@ function refuseClash({ op }: GuestPlan, earlier: readonly Finding[]): void {
   for (const { id, plan, refusal } of earlier) {
     const shared = plan && !refusal && claimsOf(plan.op).find((claim) => claimsOf(op).includes(claim));
     if (shared)
-      throw new ImportError(`guest ${id} has the ${shared} too`, 'import it alone, with --name or --net');
+      throw new ImportError(
+        `guest ${id} has the ${shared} too`,
+        `import it alone, with ${shared.startsWith('device') ? 'another --device-map' : '--name or --net'}`,
+      );
   }
 }
 
@@ -124,7 +131,7 @@ export async function survey(
   }
 }
 
-function planLines({ id, guest: { machine }, op, targets, warnings }: GuestPlan): readonly string[] {
+function planLines({ id, guest: { machine }, op, targets, devices, warnings }: GuestPlan): readonly string[] {
   const { firmware, disks, nics } = machine;
   const { vcpus, memory, maxmem: memory_mib = memory } = op.beparams;
   const joined = (...parts: readonly unknown[]): string => parts.filter(Boolean).join(', ');
@@ -134,6 +141,11 @@ function planLines({ id, guest: { machine }, op, targets, warnings }: GuestPlan)
     ...nics.map(
       ({ model, mac, network, vlan }, at) =>
         `  NIC ${at}: ${joined(model, mac, network && `on ${network}`, vlan && `VLAN ${vlan}`, targets[at] && `moves to ${targets[at]}`)}`,
+    ),
+    ...devices.flatMap(({ sources, request }) =>
+      request
+        ? `  ${sourcesText(sources)}: becomes ${request.address ?? 'a device'} of pool ${request.pool}`
+        : [],
     ),
     ...warnings.map((text) => `  WARNING: ${text}`),
   ];
@@ -169,6 +181,7 @@ export function printSurvey(
       ...(plan && {
         ...machineReport(plan.guest.machine, plan.op.instance_name),
         hvparams: plan.op.hvparams,
+        ...(plan.devices.length > 0 && { devices: plan.op['skein_devices'] ?? [] }),
       }),
       warnings: plan?.warnings ?? [],
       obstacles: state?.obstacles.map(({ reason }) => reason) ?? [],

@@ -43,6 +43,18 @@ export interface OvfNic {
   readonly is_disconnected?: boolean;
 }
 
+/** A device that a guest has from its host. */
+export interface PassedDevice {
+  /** Its entry in the configuration, such as `hostpci0`. */
+  readonly key: string;
+  /** `other` is a mediated or SCSI device, for example, which no device pool can hold. */
+  readonly kind: 'pci' | 'usb' | 'other';
+  /** Its address, its USB IDs or the name of its mapping, or null if the configuration has none of them. */
+  readonly name: string | null;
+  /** Its settings that are not imported. */
+  readonly settings: readonly string[];
+}
+
 export interface OvfMachine {
   readonly name: string;
   readonly description: string;
@@ -54,6 +66,7 @@ export interface OvfMachine {
   readonly is_windows: boolean;
   readonly disks: readonly OvfDisk[];
   readonly nics: readonly OvfNic[];
+  readonly passed_devices?: readonly PassedDevice[];
   /** The SMBIOS system UUID in lower case, as the guest reads it. */
   readonly smbios_uuid?: string;
   /** Its product equals `vcpus`. */

@@ -100,10 +100,6 @@ test('what cannot be imported is refused with its cause', () => {
     [sample.replace("'qemu'", "'lxc'"), /container/],
     [sample.replace("'qemu'", "'xen'"), /hypervisor "xen"/],
     [domainXml('', bios.replace('x86_64', 'aarch64')), /architecture "aarch64"/],
-    [
-      domainXml("<hostdev type='pci'><source><address bus='0x03' slot='0x00'/></source></hostdev>"),
-      /pci 03:00/,
-    ],
     [domainXml("<interface type='hostdev'/>"), /NIC 0 is a passed-through/],
     [sample.replace('emulator', 'passthrough'), /passed-through devices \(tpm\)/],
     [domainXml("<memory model='nvdimm'/>"), /persistent memory/],

@@ -4,6 +4,7 @@ import { bytes_per_mib } from '../../../src/text/quantities.ts';
 import type { OvfMachine } from '../../ovf/descriptor.ts';
 import type { Element } from '../../ovf/xml.ts';
 import { ImportError } from '../types.ts';
+import { passedDevices } from './devices.ts';
 import { type DomainDisk, readDisks } from './disks.ts';
 import { all, has, quoted, value, wholeNumber } from './elements.ts';
 import { agent_channel, leftOut } from './left-out.ts';
@@ -159,6 +160,7 @@ export function translateDomain(
   const processors = processorsOf(domain);
   const loses_topology = has(domain, 'cpu/topology') && processors.topology === undefined;
   const clock = value(domain, 'clock@basis') ?? value(domain, 'clock@offset');
+  const passed_devices = passedDevices(domain);
   const machine: OvfMachine = {
     name,
     description: value(domain, 'description') ?? value(domain, 'title') ?? '',
@@ -170,6 +172,7 @@ export function translateDomain(
     is_windows: isWindows(domain),
     disks: disks.map(({ bus }) => ({ size_bytes: null, file: null, bus })),
     nics: readNics(domain, networks),
+    ...(passed_devices.length > 0 && { passed_devices }),
     ...(smbios_uuid && { smbios_uuid }),
     chipset: isQ35(domain) ? 'q35' : 'pc',
     ...(boot_disk > 0 && { boot_disk }),

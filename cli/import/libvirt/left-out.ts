@@ -14,6 +14,7 @@ export const agent_channel = 'org.qemu.guest_agent.0';
 const ordinary_devices = [
   ...['emulator', 'disk', 'controller', 'interface', 'filesystem', 'tpm', 'channel', 'serial', 'console'],
   ...[
+    'hostdev',
     'input',
     'graphics',
     'video',

@@ -29,22 +29,10 @@ function checkPlatform(domain: Element): void {
   if (all(domain, 'devices').length > 1) throw new ImportError('its XML has more than one list of devices');
 }
 
-function hostDevice(device: Element): string {
-  const paths = ['vendor@id', 'product@id', 'adapter@name'];
-  const address = ['uuid', 'bus', 'slot', 'function', 'device', 'target', 'unit'].map(
-    (part) => `address@${part}`,
-  );
-  const parts = [...paths, ...address].flatMap(
-    (path) => value(device, `source/${path}`)?.replace(/^0x/, '') ?? [],
-  );
-  return `${value(device, '@type')} ${parts.join(':')}`.trim();
-}
-
 function checkDevices(domain: Element): void {
   const matching = (kind: string, path: string, pattern: RegExp): readonly string[] =>
     all(domain, `devices/${kind}`).some((each) => pattern.test(value(each, path) ?? '')) ? [kind] : [];
   const passed = [
-    ...all(domain, 'devices/hostdev').map(hostDevice),
     ...matching('tpm', 'backend@type', /^passthrough$/),
     ...matching('input', '@type', /^(passthrough|evdev)$/),
     ...['serial', 'parallel'].flatMap((kind) => matching(kind, '@type', /^dev$/)),

@@ -1,6 +1,7 @@
 /** Names what an import from Proxmox does not keep. It never shows a value that may be a secret. */
 
 import { type GuestConfig, isOn, numberedKeys, optionsOf, quoted, type Settings } from './config.ts';
+import { isSpicePort } from './devices.ts';
 import { type Drive, drivesOf } from './drives.ts';
 
 /** These settings are translated, are named elsewhere, or do not matter to the guest. */
@@ -100,8 +101,9 @@ export function leftOut({ settings, snapshots, has_pending }: GuestConfig): read
     key,
     options: optionsOf(settings, key, 'model'),
   }));
+  const isPassed = (key: string): boolean => /^(hostpci|usb)\d+$/.test(key) && !isSpicePort(settings, key);
   const others = Map.groupBy(
-    keysInUse(settings).filter((key) => !handled.has(key.replace(/\d+$/, ''))),
+    keysInUse(settings).filter((key) => !handled.has(key.replace(/\d+$/, '')) && !isPassed(key)),
     (key) => lost_settings.find(([names]) => names.test(key))?.[1] ?? 'other settings',
   );
   return [

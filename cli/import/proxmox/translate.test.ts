@@ -130,7 +130,7 @@ test('a refusal names its cause', () => {
   for (const [text, cause] of [
     ['arch: amd64\nrootfs: a:b', /LXC container/],
     ['arch: aarch64', /architecture "aarch64"/],
-    ['hostpci1: 1:0\nusb0: mapping=key\nserial0: /dev/ttyS0', /passed-through.*\(hostpci1, usb0, serial0\)/],
+    ['parallel0: /dev/parport0\nserial0: /dev/ttyS0', /passed-through.*\(parallel0, serial0\)/],
     ['args: -drive file=/x', /with -drive/],
     ['args: -device vfio-pci,host=1:0.0', /with vfio-pci/],
     ['amd-sev: type=snp', /amd-sev/],

@@ -12,6 +12,7 @@ import {
   type Settings,
   wholeNumber,
 } from './config.ts';
+import { passedDevices } from './devices.ts';
 import { type Drive, driveOf, drivesOf } from './drives.ts';
 import { leftOut } from './left-out.ts';
 import { nicOf } from './nics.ts';
@@ -46,10 +47,7 @@ function checkSupported(settings: Settings, vmid: string): void {
   if (arch !== 'x86_64')
     throw new ImportError(`it has the architecture ${quoted(arch)}, and only x86_64 is imported`);
   const devices = [
-    ...numberedKeys(settings, 'hostpci', 'parallel'),
-    ...numberedKeys(settings, 'usb').filter(
-      (key) => optionsOf(settings, key, 'host').get('host')?.toLowerCase() !== 'spice',
-    ),
+    ...numberedKeys(settings, 'parallel'),
     ...numberedKeys(settings, 'serial').filter((key) => settings.get(key) !== 'socket'),
   ];
   if (devices.length > 0)
@@ -137,6 +135,7 @@ export function translate(config: GuestConfig, vmid: string): Translation {
   const agent = optionsOf(settings, 'agent', 'enabled');
   const boot = bootOf(settings, disks);
   const boot_disk = disks.findIndex(({ key }) => key === boot.key);
+  const passed_devices = passedDevices(settings);
   const machine: OvfMachine = {
     name: settings.get('name') || `vm${vmid}`,
     description,
@@ -156,6 +155,7 @@ export function translate(config: GuestConfig, vmid: string): Translation {
       bus: busOf(disk, settings, platform.chipset),
     })),
     nics: numberedKeys(settings, 'net').map((key) => nicOf(settings, key)),
+    ...(passed_devices.length > 0 && { passed_devices }),
     ...(boot_disk > 0 && { boot_disk }),
     has_local_time: isOn(settings, 'localtime', is_windows),
     has_guest_agent: isOn(agent, 'enabled') && agent.get('type') !== 'isa',
