@@ -3,7 +3,7 @@
  * runs one seed after the other.
  *
  *     node sim/run-cluster.ts [--seed S] [--seeds N] [--budget SECONDS] [--nodes N|N-M]
- *         [--minutes M] [--protection-changes] [--postcopy] [--drbd] [--trace]
+ *         [--minutes M] [--protection-changes] [--postcopy] [--drbd] [--devices] [--trace]
  *     node sim/run-cluster.ts --seed S --history FILE
  *
  * `--history` writes the clients' reads and writes of test values to FILE, for a linearizability checker
@@ -29,6 +29,7 @@ const { values } = parseArgs({
     'protection-changes': { type: 'boolean', default: false },
     postcopy: { type: 'boolean', default: false },
     drbd: { type: 'boolean', default: false },
+    devices: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     history: { type: 'string' },
   },
@@ -79,6 +80,7 @@ for (; done < seeds; done += 1) {
     protection_changes: values['protection-changes'],
     postcopy: values.postcopy || null,
     drbd: values.drbd,
+    devices: values.devices,
     turn: setImmediate,
     ...(history_file === undefined ? {} : { history: writeHistory(history_file) }),
     ...(values.trace ? { sink: (line: string) => console.log(line) } : {}),

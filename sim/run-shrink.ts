@@ -2,7 +2,7 @@
  * Reduces a failing seed of the cluster simulator to a small scenario folder that violates the same rule.
  *
  *     node sim/run-shrink.ts --seed S [--nodes N] [--minutes M] [--protection-changes]
- *         [--postcopy] [--drbd] [--shape FILE|-] [--budget T] [--out FOLDER]
+ *         [--postcopy] [--drbd] [--devices] [--shape FILE|-] [--budget T] [--out FOLDER]
  *
  * The options are those of the command that replays the seed. `--budget` limits the real time (default 10m),
  * after which the smallest scenario so far is written. The exit status is 1 if the seed violates no rule.
@@ -33,6 +33,7 @@ const { values } = parseArgs({
     'protection-changes': { type: 'boolean', default: false },
     postcopy: { type: 'boolean', default: false },
     drbd: { type: 'boolean', default: false },
+    devices: { type: 'boolean', default: false },
     shape: { type: 'string' },
     budget: { type: 'string', default: '10m' },
     out: { type: 'string' },
@@ -57,6 +58,7 @@ async function record(seed: number): Promise<{ candidate: Candidate; broken: str
       protection_changes: values['protection-changes'],
       postcopy: values.postcopy || null,
       drbd: values.drbd,
+      devices: values.devices,
       turn: setImmediate,
       observe: (made) => {
         cluster = made;

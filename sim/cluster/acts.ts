@@ -14,6 +14,7 @@ import type { OpInput } from '../../src/config/model.ts';
 import { cluster_name, type SimCluster } from './cluster.ts';
 import { readd, renumber } from './faults/host-changes.ts';
 import type { CephCut } from './host/ceph-paths.ts';
+import type { DeviceFault } from './host/devices.ts';
 import type { CopyFault } from './host/mirror.ts';
 import type { AbsenceCause } from './host/missing-agent.ts';
 import type { PartialFault } from './host/partial-faults.ts';
@@ -131,6 +132,15 @@ export type Act =
       readonly call: 'info' | 'remove' | 'forget';
       readonly ms: number;
     }
+  /** The host's PCI or USB device fails. Null ends the fault. */
+  | {
+      readonly do: 'device-fault';
+      readonly host: string;
+      readonly address: string;
+      readonly fault: DeviceFault | null;
+    }
+  /** From now on, the host's PCI devices stay active for `ms` after the process of their guest has ended. */
+  | { readonly do: 'slow-release'; readonly host: string; readonly ms: number }
   /** While `stuck` is true, the host's BMC accepts a power-off command but does not carry it out. */
   | { readonly do: 'board'; readonly host: string; readonly stuck: boolean }
   /** The host reports the hardware fault `text`, which makes it degraded. An empty text ends the fault. */
@@ -316,6 +326,7 @@ export class Acts {
     this.#cluster.data.bringAllBack();
     this.#cluster.failing_starts.clear();
     this.#cluster.partial.faults.clear();
+    this.#cluster.devices.healAll();
     this.#cluster.slow_volume_calls.clear();
     this.#cluster.slow_steps.set([], 0);
     links.setDelays(options.delays);
@@ -558,6 +569,14 @@ export class Acts {
         cluster.note(host.name, `partial fault: ${act.fault ?? 'none'}`);
         if (act.fault === null) cluster.partial.faults.delete(host.name);
         else cluster.partial.faults.set(host.name, act.fault);
+        return true;
+      case 'device-fault':
+        cluster.note(host.name, `device ${act.address}: ${act.fault ?? 'works again'}`);
+        cluster.devices.setFault(host.name, act.address, act.fault);
+        return true;
+      case 'slow-release':
+        cluster.note(host.name, `devices are released after ${act.ms} ms`);
+        cluster.devices.release_ms.set(host.name, act.ms);
         return true;
       case 'start-errors':
         cluster.note(host.name, act.on ? 'starts fail' : 'starts work again');

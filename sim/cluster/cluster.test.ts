@@ -38,6 +38,12 @@ for (const [seed, nodes] of [
   });
 }
 
+test('guests get devices under load and faults, and the cluster converges', async () => {
+  const options = { seed: 104, nodes: 4, minutes: 1.5, protection_changes: false, devices: true, turn };
+  const { marks } = await runSeed(options);
+  assert.ok(marks.count('guest got devices') >= 5, `${marks.count('guest got devices')} starts with devices`);
+});
+
 test('timers come in order of time, then of making; canceled ones not at all; promises settle in between', async () => {
   const time = new VirtualTime(turn);
   const seen: string[] = [];

@@ -15,6 +15,7 @@ import { InjectedFaults } from './faults/injected-faults.ts';
 import { PlannedShutdowns } from './faults/planned-shutdowns.ts';
 import { SimCeph } from './host/ceph.ts';
 import type { SimBackup } from './host/data-verbs.ts';
+import { SimDevices } from './host/devices.ts';
 import { DrbdNet } from './host/drbd/net.ts';
 import type { SimGuest } from './host/kernel.ts';
 import { MirrorNet } from './host/mirror.ts';
@@ -26,8 +27,10 @@ import { type Delays, Links } from './links.ts';
 import { mark_names } from './mark-names.ts';
 import { ClockOracle } from './oracles/clocks.ts';
 import { DeletionOracle } from './oracles/deletion.ts';
+import { DeviceOracle } from './oracles/devices.ts';
 import { DrbdOracle } from './oracles/drbd.ts';
 import { HarmOracle } from './oracles/harm.ts';
+import { latestState } from './oracles/host-fitness.ts';
 import { doneAgain } from './oracles/jobs.ts';
 import { LifetimeOracle } from './oracles/lifetimes.ts';
 import { MirrorOracle } from './oracles/mirror.ts';
@@ -109,6 +112,7 @@ export class SimCluster {
   readonly rare: RareStates;
   readonly mirrors: MirrorOracle;
   readonly drbd: DrbdOracle;
+  readonly devices: SimDevices;
   readonly hosts: SimHost[] = [];
   /**
    * The cloned hosts, by the name of the original. They are not in `hosts`, because no check expects them to
@@ -184,6 +188,14 @@ export class SimCluster {
     this.oracles.thawed = (instance, epoch) => this.rare.thawed(instance, epoch);
     const harm = new HarmOracle(this.weather, ha, (what) => this.fail(what));
     this.oracles.harmed = (host, instance, how) => harm.harmed(host, instance, how);
+    this.devices = new SimDevices(
+      this.time,
+      new DeviceOracle({
+        isUnfenced: () => this.oracles.unfenced,
+        isBeyondFencing: (guest) => this.#isBeyondFencing(guest),
+        fail: (what) => this.fail(what),
+      }),
+    );
     const { time, links, marks } = this;
     this.#world = {
       get mirrors() {
@@ -207,6 +219,7 @@ export class SimCluster {
       doors: new Map(),
       failing_starts: new Set(),
       partial: new PartialFaults(() => this.time.now_ms),
+      devices: this.devices,
       slow_volume_calls: new Map(),
       data: this.data,
       deletions: this.#deletions,
@@ -244,6 +257,17 @@ export class SimCluster {
         (host) => this.clones.get(host.name)?.name === name && (host.member?.lease.left_ms() ?? 0) > 0,
       )?.name;
     this.weather.start();
+  }
+
+  #isBeyondFencing(old: SimGuest): boolean {
+    const is_blocked = old.stuck && (this.stalled_storage.hangs(old) || this.drbd_net.stalls(old));
+    const { uuid, epoch } = old.guest;
+    const changes = latestState(this)?.get('instances', uuid)?.owner_log;
+    const evidence = changes?.find(({ from }) => from?.epoch === epoch)?.evidence;
+    if (!is_blocked || this.options.habits.watchdog_ms !== undefined || evidence?.kind !== 'horizon')
+      return false;
+    this.marks.hit('device of a stuck guest outlasted its failover');
+    return true;
   }
 
   #reaches(from: string, to: string, network?: 'secondary'): boolean {

@@ -14,6 +14,7 @@ import type { Marks } from '../kit/marks.ts';
 import type { Trace } from '../kit/trace.ts';
 import type { SimCeph } from './host/ceph.ts';
 import type { SimBackup } from './host/data-verbs.ts';
+import type { SimDevices } from './host/devices.ts';
 import type { DrbdNet } from './host/drbd/net.ts';
 import type { SimGuest } from './host/kernel.ts';
 import type { Copy } from './host/migration.ts';
@@ -153,6 +154,7 @@ export interface World {
    */
   readonly failing_starts: Set<string>;
   readonly partial: PartialFaults;
+  readonly devices: SimDevices;
   /**
    * By `HOST info` or `HOST remove`: how long the next such call for a missing volume waits before it acts.
    * `HOST forget` delays the next call with which the disk gate gives up a replica before its deletion.

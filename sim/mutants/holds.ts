@@ -50,8 +50,8 @@ export const hold_mutants: readonly Mutant[] = [
     edits: [
       {
         file: fence,
-        find: 'if (!p.paused_proven) kill',
-        replace: 'if (p.held) continue;\nif (!p.paused_proven) kill',
+        find: 'if (!p.paused_proven || p.has_devices) kill',
+        replace: 'if (p.held) continue;\nif (!p.paused_proven || p.has_devices) kill',
       },
     ],
   },

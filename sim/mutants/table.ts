@@ -11,6 +11,7 @@ import { clone_mutants } from './clones.ts';
 import { damage_mutants } from './damage.ts';
 import { data_directory_mutants } from './data-directory.ts';
 import { deletion_mutants } from './deletions.ts';
+import { device_mutants } from './devices.ts';
 import { drbd_mutants } from './drbd.ts';
 import { election_mutants } from './elections.ts';
 import { failed_primary_mutants } from './failed-primary.ts';
@@ -74,4 +75,5 @@ export const mutants: readonly Mutant[] = [
   ...clone_mutants,
   ...network_mutants,
   ...problem_mutants,
+  ...device_mutants,
 ];

@@ -25,6 +25,8 @@
  *         The node has a replaced replica that is not deleted yet.
  *     web has a volume on n3 | web has a recorded difference
  *         The host really has a volume of a present or former disk, or a comparison has found a difference.
+ *     web has device n2:0000:41:00.0 | web has lost a device
+ *         A process of the guest really has that device, or it runs with one that does not work.
  *     step copy-0 has begun
  *         A job that has not ended has recorded a step with this name.
  *     web writes | web has frozen writes | web has two primaries
@@ -220,6 +222,18 @@ function meaning(cluster: SimCluster, words: string): Look | null {
         [...(cluster.leader()?.member.liveNodes().values() ?? [])].some(({ guests }) =>
           guests.some((guest) => guest.name === name && guest.balloon?.state === state),
         ),
+    ],
+    [
+      /^(\S+) has device (\w+):(\S+)$/,
+      (name, host, address) => () => cluster.devices.holderOf(host, address)?.guest.name === name,
+    ],
+    [
+      /^(\S+) has lost a device$/,
+      (name) => () =>
+        cluster.hosts.some((host) => {
+          const guest = host.kernel?.guests.get(`guest/${name}`);
+          return guest !== undefined && cluster.devices.hasLost(host.name, guest);
+        }),
     ],
     [/^(\S+) is gone$/, (name) => inState(cluster, (state) => instanceOf(state, name) === undefined)],
     [/^(\S+) (writes|has frozen writes|has two primaries)$/, (name, what) => ofDrbd(cluster, name, what)],

@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { ceph_cuts } from '../cluster/host/ceph-paths.ts';
+import { device_faults } from '../cluster/host/devices.ts';
 import { absence_causes } from '../cluster/host/missing-agent.ts';
 import { partial_faults } from '../cluster/host/partial-faults.ts';
 import { replica_changes } from '../cluster/host/replica-ages.ts';
@@ -85,6 +86,13 @@ const act = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('start-errors'), host, on: z.boolean() }),
   z.strictObject({ do: z.literal('partial-fault'), host, fault: z.nullable(z.enum(partial_faults)) }),
   z.strictObject({ do: z.literal('slow-volume'), host, call: z.enum(['info', 'remove', 'forget']), ms }),
+  z.strictObject({
+    do: z.literal('device-fault'),
+    host,
+    address: z.string(),
+    fault: z.enum(device_faults).nullable(),
+  }),
+  z.strictObject({ do: z.literal('slow-release'), host, ms: z.number().min(0) }),
   z.strictObject({ do: z.literal('board'), host, stuck: z.boolean() }),
   z.strictObject({ do: z.literal('ail'), host, text: z.string() }),
   z.strictObject({ do: z.literal('step-clock'), host, ms: z.number() }),

@@ -14,7 +14,10 @@ interface Symptom {
 const symptoms: readonly Symptom[] = [
   { error: /\b(EIO|ENOSPC): /, causes: ['store-fault', 'disk-errors', 'disk-room'] },
   { error: /Ceph did not answer/, causes: ['ceph-path'] },
-  { error: /after SIGKILL/, causes: ['stall-storage', 'block-kills', 'freeze-keeper', 'freeze-host'] },
+  {
+    error: /after SIGKILL/,
+    causes: ['stall-storage', 'block-kills', 'slow-release', 'freeze-keeper', 'freeze-host'],
+  },
   {
     error: / is lost; |from a former leader|catching up|was not applied here|still has unfinished steps/,
     causes: [

@@ -134,6 +134,7 @@ function createStart({ world, kernel, knobs, proc, keeper, kept, there, monitor 
     if (guest.disks.some(({ uuid }) => world.data.hasVanished(kernel.host, uuid)))
       throw new DriverError('failed', `cannot open a disk of ${guest.name}`);
     if (knobs.chance(world.habits.start_fails)) throw new DriverError('failed', `cannot start ${guest.name}`);
+    world.devices.needPresent(kernel.host, guest.devices ?? []);
     try {
       await keeper.spawn({
         name: `${prefix}${guest.name}`,
@@ -143,6 +144,7 @@ function createStart({ world, kernel, knobs, proc, keeper, kept, there, monitor 
         cwd: '/',
         log_file: '/dev/null',
         protected: guest.protected,
+        ...(guest.devices && { devices: guest.devices.map(({ file }) => file) }),
       });
       if (incoming) there(guest.name).awaits = true;
       checkStart(world, kernel, there(guest.name));
@@ -357,6 +359,16 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
         world.marks.hit('guest resumed');
       }),
     describe: (name) => proc.answer(5, () => withSetting(world, there(name))),
+    reattachUsb: (name, device) =>
+      turns.take(name, () => {
+        const found = there(name);
+        return monitor(found, command_timeout_ms, () => {
+          world.devices.needPresent(kernel.host, [device]);
+          const devices = found.guest.devices!.map((one) => (one.ordinal === device.ordinal ? device : one));
+          found.guest = { ...found.guest, devices };
+          world.marks.hit('USB device attached again');
+        });
+      }),
     balloon: createSimBalloon(world, kernel, there),
     diskMoves: createSimDiskMoves(control),
     ...createMigration(control, start),
@@ -377,6 +389,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
             vcpus: guest?.guest.vcpus ?? 0,
             pid: row.pid,
             held: row.held ?? false,
+            ...(guest?.guest.devices && { devices: guest.guest.devices }),
             ...(guest && world.mirrors.errorsOf(guest)),
             ...(guest && world.ceph.paths.observe(kernel, guest)),
             ...(guest && world.mirrors.stalled.observe(guest, keeper, (ms) => proc.sleep(ms))),

@@ -28,7 +28,7 @@ export interface SimGuest {
   held: boolean;
   /** Whether the process was sent SIGKILL. */
   dying: boolean;
-  /** Set if the process is exiting but blocked in the kernel on a write. Its CPUs no longer run. */
+  /** Set if the process is exiting but blocked in the kernel on a write or a device. Its CPUs do not run. */
   stuck?: true;
   /**
    * `asked` is set when the guest's power button was pressed, and `powered_off` when the guest has shut down.
@@ -107,6 +107,7 @@ export class Kernel {
     this.#world = world;
     this.host = host;
     world.watcher.leases.booted(host);
+    world.devices.booted(host);
   }
 
   /** Whether the whole host is frozen. */
@@ -159,6 +160,8 @@ export class Kernel {
     this.guests.set(spec.name, made);
     this.#world.drbd.opened(this, made);
     this.#world.ceph.opened(this, made);
+    this.#world.devices.opened(this.host, made);
+    if (guest.devices !== undefined) this.#world.marks.hit('guest got devices');
     this.#world.watcher.leases.started(this.host, guest.uuid, guest.epoch);
     return made;
   }
@@ -230,7 +233,7 @@ export class Kernel {
   }
 
   /**
-   * Ends the guest's process, once it is no longer blocked on a write.
+   * Ends the guest's process, once it is no longer blocked on a write or a device.
    * @param code The exit code. 0 means that the guest shut itself down.
    */
   end(guest: SimGuest, signal: string | null, code: number | null = null): void {
@@ -247,7 +250,15 @@ export class Kernel {
       this.settle(guest);
       return;
     }
+    // The real keeper lists a process until its devices are free, and so does the simulated one.
+    if (this.#on && this.#world.devices.delaysExit(this.host, guest, () => this.end(guest, signal, code))) {
+      guest.stuck = true;
+      guest.dying = true;
+      this.settle(guest);
+      return;
+    }
     guest.gone = true;
+    this.#world.devices.closed(this.host, guest);
     this.#world.ceph.ended(guest, this.#on && signal === null);
     this.guests.delete(guest.spec.name);
     this.settle(guest);

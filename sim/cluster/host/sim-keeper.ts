@@ -283,6 +283,7 @@ export class SimKeeper {
     const client: KeeperClient = {
       boot: welcome.boot,
       boot_id: file.boot_id,
+      fences_devices: !this.#deps.world.habits.old_keepers,
       watchdog: this.#watchdog.facts,
       fence_test: this.#fence_test,
       // The agent shares this object instead of getting delayed messages. That is safe because its epochs
@@ -384,8 +385,12 @@ export class SimKeeper {
     const keeper = this.#deps.proc;
     const master = this.#master;
     const keeperKill = (guest: SimGuest) => {
-      if (!leaseIsLive(keeper.now_ms(), this.#lease) && this.#deps.isWanted(guest.guest))
+      if (!leaseIsLive(keeper.now_ms(), this.#lease) && this.#deps.isWanted(guest.guest)) {
         this.#hold_oracle.killedByAgent(guest);
+        // Such a guest is never paused first, so this is the first harm that it suffers.
+        if (guest.guest.devices !== undefined && guest.spec.protected && guest.running && !guest.dying)
+          this.#deps.world.watcher.harmed(kernel.host, guest.guest.name, 'killed');
+      }
       this.#kill(guest);
     };
     return client;
@@ -500,6 +505,8 @@ export class SimKeeper {
   /** Freezes a guest until the agent lets it continue. Returns whether it is proven to be frozen. */
   #hold(guest: SimGuest, fenced_io = false): boolean {
     const { kernel, world } = this.#deps;
+    // A frozen process does not stop its devices.
+    if (guest.spec.devices !== undefined) return false;
     guest.held = true;
     const resists = !guest.frozen && kernel.blocks_freezes;
     if (!resists) kernel.setFrozen(guest, true);
@@ -545,6 +552,7 @@ export class SimKeeper {
         paused_proven,
         frozen,
         held,
+        ...(spec.devices && { has_devices: true }),
       }));
   }
 

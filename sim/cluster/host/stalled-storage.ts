@@ -108,7 +108,9 @@ export class StalledStorage {
     if (write === undefined) return this.#without_space.has(guest) ? { full_disks: [0] } : {};
     const { now_ms } = this.#world.time;
     const storage_hang = storageHang(now_ms - write.since_ms);
-    if (!guest.stuck) return { is_blocked: true, ...(storage_hang && { storage_hang }) };
+    // As in `mayStayBehind`, a guest with devices is never left behind.
+    if (!guest.stuck || guest.guest.devices)
+      return { is_blocked: true, ...(storage_hang && { storage_hang }) };
     if (!(write.is_isolated && guest.held) && now_ms >= (write.isolate_at_ms ?? 0)) {
       write.isolate_at_ms = now_ms + 2 * disconnect_ms;
       void isolate({
@@ -126,7 +128,7 @@ export class StalledStorage {
   /** Behaves like HangWatch.kill when that times out. Does nothing to a guest that can exit. */
   kill(guest: SimGuest | undefined): void {
     const write = guest && this.#hung.get(guest);
-    if (guest === undefined || write === undefined) return;
+    if (guest === undefined || write === undefined || guest.guest.devices) return;
     write.kernel.signal(guest);
     this.#world.marks.hit('hung guest killed');
     throw new DriverError(

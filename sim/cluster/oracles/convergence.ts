@@ -12,6 +12,7 @@ import { isOnSharedStorage, nodesWith } from '../../../src/config/snapshots/snap
 import { archive_after_s } from '../../../src/ops/engine/archiver.ts';
 import type { SimCluster } from '../cluster.ts';
 import { isDrbd } from '../host/drbd/driver.ts';
+import { lacksDevices } from './device-supply.ts';
 import { jobTwice, notUndone } from './jobs.ts';
 
 /**
@@ -87,6 +88,9 @@ function wrongPlace(cluster: SimCluster, instance: Instance, owner: string): str
   // An instance whose host is permanently lost may stay down. explained.ts checks that the cluster explains
   // why.
   if (instance.admin_state === 'up' && on.length === 0 && isLost(cluster, owner)) return null;
+  // So may one for which no host has a device.
+  const { state } = cluster.leader()!.member;
+  if (instance.admin_state === 'up' && on.length === 0 && lacksDevices(cluster, state, instance)) return null;
   const wanted = instance.admin_state === 'up' ? [owner] : [];
   // An instance stays marked as down even if its guest could not be stopped. The job reports that, and so
   // does `cluster verify`.

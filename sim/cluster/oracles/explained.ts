@@ -1,9 +1,12 @@
 /**
  * Oracle O6: every instance that should run but does not is explained. At the end of a run, the oracle calls
  * `instance why` on the leader for each such instance. The instance's node must be permanently lost, and the
- * answer must say so and say why the instance was not started elsewhere. No other reason is accepted.
+ * answer must say so and say why the instance was not started elsewhere. Or else no host has a device for it,
+ * and the answer must name the pool. No other reason is accepted.
  */
+import type { Instance } from '../../../src/config/model.ts';
 import type { SimCluster } from '../cluster.ts';
+import { lacksDevices } from './device-supply.ts';
 
 const answer_ms = 30_000;
 /**
@@ -17,6 +20,7 @@ const reasons = [
   /^\S+ is out of sync on /,
   /^\S+ has no secondary replica/,
   /^its replica on \S+ may be missing the last writes/,
+  /^it is tied to a device of pool /,
   /^automatic failover is not allowed/,
   /^the last automatic repair/,
   /^there is no node to start it on: /,
@@ -31,20 +35,26 @@ export async function notExplained(cluster: SimCluster): Promise<string | null> 
   const leader = cluster.leader();
   if (leader === null) return 'O6: nobody leads who could be asked';
   const { state } = leader.member;
-  for (const { name, uuid, admin_state, owner } of state.list('instances')) {
+  for (const instance of state.list('instances')) {
+    const { name, uuid, admin_state, owner } = instance;
     if (admin_state !== 'up' || cluster.oracles.hostsRunning(uuid).size > 0) continue;
     const node = state.get('nodes', owner.node)?.name ?? '?';
     const asked = leader.host.agent!.call('instance.why', { instance: name });
     const { lines } = (await cluster.done(`why ${name}`, answer_ms, asked)) as { lines: readonly string[] };
-    const wrong = unexplained(
-      node,
-      cluster.hosts.some((host) => host.name === node && host.lost),
-      lines,
-    );
+    const is_lost = cluster.hosts.some((host) => host.name === node && host.lost);
+    const wrong =
+      !is_lost && lacksDevices(cluster, state, instance)
+        ? unnamedPool(instance, lines)
+        : unexplained(node, is_lost, lines);
     if (wrong !== null) return `O6: ${name} is up and runs nowhere: ${wrong}; why: ${lines.join(' | ')}`;
     cluster.marks.hit('standstill explained');
   }
   return null;
+}
+
+function unnamedPool({ devices = [] }: Instance, lines: readonly string[]): string | null {
+  const is_named = devices.some(({ pool }) => lines.some((line) => line.includes(`of pool ${pool}`)));
+  return is_named ? null : 'nothing says that it lacks a device';
 }
 
 /**

@@ -1,7 +1,8 @@
 /**
  * Oracle O31: when a host's lease expires, no guest is killed if it could have been held (frozen) instead,
- * regardless of what happened to the agent. A kill is accepted only if the guest could not be frozen, or if
- * the keeper was stalled. The keeper is the host's supervisor process, which enforces the lease.
+ * regardless of what happened to the agent. A kill is accepted only if the guest could not be frozen, if it
+ * has devices, which a freeze does not stop, or if the keeper was stalled. The keeper is the host's
+ * supervisor process, which enforces the lease.
  */
 import type { SimGuest } from '../host/kernel.ts';
 
@@ -34,6 +35,7 @@ export class HoldOracle {
   }
 
   killedByKeeper(guest: SimGuest): void {
+    if (guest.guest.devices !== undefined) return;
     if (!this.#had_no_chance && !this.#unprovable.has(guest))
       this.#fail(`O31: the keeper of ${this.#host} kills ${guest.guest.name}, which it could have held`);
   }

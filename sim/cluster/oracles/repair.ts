@@ -11,6 +11,7 @@ import type { WhatIf } from '../../../src/node/services/api/plan-types.ts';
 import { clusterOf } from '../../../src/ops/opcodes/common/lookup.ts';
 import type { SimCluster } from '../cluster.ts';
 import type { SimHost } from '../host/sim-host.ts';
+import { hasDevicesFor } from './device-supply.ts';
 import { isFit, latestState } from './host-fitness.ts';
 
 const margin_ms = 15_000;
@@ -51,7 +52,8 @@ function canRunWithout(cluster: SimCluster, state: StateView, instance: Instance
   if (!instance.guarded) return false;
   const others = state
     .list('nodes')
-    .filter((node) => node.name !== host && isUp(node) && isFit(cluster, node.name, instance));
+    .filter((node) => node.name !== host && isUp(node) && isFit(cluster, node.name, instance))
+    .filter((node) => hasDevicesFor(cluster, state, node, instance, true));
   const { group } = state.get('nodes', instance.owner.node)!;
   if (isShared(instance.disk_template) || !hasDisks(instance.disk_template))
     return others.some((node) => node.group === group && node.health === 'member' && !node.drained);

@@ -5,13 +5,15 @@
 
 import { cluster_recipes } from './cluster.ts';
 import { data_recipes } from './data.ts';
+import { device_recipes } from './devices.ts';
 import { firewall_recipes } from './firewall.ts';
 import { instance_recipes } from './instances.ts';
 import { pool_recipes } from './pools.ts';
 import { project_recipes } from './projects.ts';
 import type { Recipe } from './recipe.ts';
 
-export const recipes: readonly Recipe[] = [
+/** The recipes that any long run draws from. */
+export const general_recipes: readonly Recipe[] = [
   ...data_recipes,
   ...instance_recipes,
   ...cluster_recipes,
@@ -19,6 +21,9 @@ export const recipes: readonly Recipe[] = [
   ...project_recipes,
   ...pool_recipes,
 ];
+
+/** Only the runs with devices draw their recipes (workload/device-jobs.ts). */
+export const recipes: readonly Recipe[] = [...general_recipes, ...device_recipes];
 
 const site_opcodes = `REPLICATION_ADD REPLICATION_SET_PARAMS REPLICATION_REMOVE REPLICATION_RUN
   REPLICA_SEND REPLICA_RECEIVE REPLICA_COPY REPLICA_VERIFY REPLICA_HANDOVER REPLICA_PROMOTE

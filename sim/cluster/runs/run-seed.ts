@@ -23,6 +23,7 @@ import { notExplained } from '../oracles/explained.ts';
 import { ProblemOracle } from '../oracles/problems/problem-oracle.ts';
 import { repeatRemovals } from '../oracles/unfinished-removals.ts';
 import type { Turn } from '../virtual-time.ts';
+import { DeviceJobs, hasDeviceJobs } from '../workload/device-jobs.ts';
 import { DiskJobs } from '../workload/disk-jobs.ts';
 import { Drills, endOfDrills } from '../workload/drills.ts';
 import { RecipeJobs } from '../workload/recipe-jobs.ts';
@@ -43,6 +44,8 @@ export interface RunOptions {
   readonly postcopy?: boolean | null;
   /** Most replicated instances use DRBD. */
   readonly drbd?: boolean;
+  /** The run has devices whatever its seed, and neither the first drills nor the jobs on disks. */
+  readonly devices?: boolean;
   /**
    * If set, the lease, the candidate pool size and the first instances come from this description of a real
    * cluster instead of being random.
@@ -197,17 +200,21 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     else {
       const drills = new Drills(cluster, acts, recipes);
       // With fewer hosts, no guest fails over.
-      if (cluster.hosts.length >= 3) await drills.runPartial();
+      if (cluster.hosts.length >= 3 && !options.devices) await drills.runPartial();
       // A cluster that is modeled on a real one (`shape`) gets no additional instances from the random job
       // generators (recipes).
       if (options.minutes >= every_opcode_minutes && !options.shape) {
         await drills.run(drill_share * duration_ms);
         recipes.start(calm.work * recipe_every_ms);
       }
+      const has_devices = options.devices || (!options.shape && hasDeviceJobs(options.seed));
+      const devices = has_devices ? new DeviceJobs(faults.scene, calm.work) : null;
+      await devices?.prepare();
       work.start();
       if (drawn.absences) absences.start();
       faults.start(duration_ms);
-      if (!options.shape) new DiskJobs(faults.scene, calm.work).start();
+      if (!options.shape && !options.devices) new DiskJobs(faults.scene, calm.work).start();
+      devices?.start();
     }
     if (options.play !== undefined) await cluster.run(endOfDrills(options.play));
     for (let left_ms = duration_ms; left_ms > 0; left_ms -= bounds_every_ms) {
@@ -220,7 +227,7 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     faults.healAll();
     return await converge(cluster, acts, trace);
   } catch (error) {
-    const same = `--seed ${formatSeed(options.seed)} --minutes ${options.minutes}${options.nodes === null ? '' : ` --nodes ${options.nodes}`}${options.protection_changes ? ' --protection-changes' : ''}${options.postcopy ? ' --postcopy' : ''}${options.drbd ? ' --drbd' : ''}`;
+    const same = `--seed ${formatSeed(options.seed)} --minutes ${options.minutes}${options.nodes === null ? '' : ` --nodes ${options.nodes}`}${options.protection_changes ? ' --protection-changes' : ''}${options.postcopy ? ' --postcopy' : ''}${options.drbd ? ' --drbd' : ''}${options.devices ? ' --devices' : ''}`;
     const replay = options.shape
       ? `node sim/run-swarm.ts --seed ${formatSeed(options.seed)} --hours ${options.minutes / 60} --shape FILE`
       : `node sim/run-cluster.ts ${same}\nshrink: node sim/run-shrink.ts ${same}`;

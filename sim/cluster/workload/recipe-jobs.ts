@@ -12,7 +12,7 @@ import { slow_verbs } from '../host/slow-steps.ts';
 import { data_recipes, target } from '../recipes/data.ts';
 import { recipe_templates, smallInstance } from '../recipes/instances.ts';
 import { op, type Recipe } from '../recipes/recipe.ts';
-import { recipes } from '../recipes/table.ts';
+import { general_recipes } from '../recipes/table.ts';
 
 const recipe_salt = 0x4ec1;
 const new_names = ['copy1', 'copy2', 'copy3'];
@@ -20,9 +20,9 @@ const new_names = ['copy1', 'copy2', 'copy3'];
  * The recipes for drills, which time the repair after a single fault. A disconnected node would be a second
  * fault.
  */
-const drill_recipes = recipes.filter(({ id }) => id !== 'OP_BURNIN_DISCONNECT');
+const drill_recipes = general_recipes.filter(({ id }) => id !== 'OP_BURNIN_DISCONNECT');
 /** The jobs that can hold an instance or a node for long, and leave the guest running. */
-const long_recipes = recipes.filter(({ id }) =>
+const long_recipes = general_recipes.filter(({ id }) =>
   /^OP_(BACKUP_(CREATE|EXPORT)|SNAPSHOT_CREATE|TEST_DELAY|INSTANCE_(CLONE|MIGRATE|MOVE_DISK|(REPLACE|VERIFY)_DISKS))$/.test(
     id,
   ),
@@ -99,7 +99,7 @@ export class RecipeJobs {
    */
   submitAny(instance?: Instance): void {
     const knobs = this.#knobs;
-    const all = this.#on ? recipes : drill_recipes;
+    const all = this.#on ? general_recipes : drill_recipes;
     const any = (): readonly OpInput[] =>
       this.draw(knobs.pick(knobs.chance(0.3) ? data_recipes : all), instance);
     const first = any();

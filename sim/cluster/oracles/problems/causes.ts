@@ -13,6 +13,7 @@ import type { ProblemKind } from '../../../../src/node/services/problems/catalog
 import type { SimCluster } from '../../cluster.ts';
 import type { SimHost } from '../../host/sim-host.ts';
 import { markersAt } from '../../host/storage.ts';
+import { isUsable } from '../device-supply.ts';
 import { hasPartialFault } from '../host-fitness.ts';
 import { disksOf, type Moment, type TrueGuests } from './true-guests.ts';
 
@@ -114,6 +115,21 @@ const hasHostFault: HostTest = (scene, host) =>
 const hasWrongClock = ({ wall_offset_ms, wrong_years }: SimHost): boolean =>
   wall_offset_ms !== 0 || wrong_years !== 0;
 
+const hasUnusableDevice: HostTest = ({ state, cluster }, { name }) =>
+  state.list('device_pools').some(({ members }) =>
+    members.some((member) => {
+      const node = state.get('nodes', member.node);
+      return node?.name === name && !isUsable(cluster, node, member);
+    }),
+  );
+
+const hasLostDevice = ({ cluster }: Scene, { uuid }: Instance): boolean =>
+  cluster.hosts.some(({ name, kernel }) =>
+    [...(kernel?.guests.values() ?? [])].some(
+      (one) => one.guest.uuid === uuid && cluster.devices.hasLost(name, one),
+    ),
+  );
+
 /** Nobody can see a guest on a host that is absent. */
 const isInTrouble = (scene: Scene, instance: Instance): boolean =>
   !scene.guests.running(instance)?.works || isNodeAbsent(scene, instance.owner.node);
@@ -167,6 +183,8 @@ const causes: Readonly<Partial<Record<ProblemKind, Cause>>> = {
   'storage-unusable': ofHost(hasUnusablePool),
   'storage-full': ofHost(isFull),
   'pool-nearly-full': ofHost(isFull),
+  'device-unusable': ofHost(hasUnusableDevice),
+  'device-lost': ofInstance(hasLostDevice),
   'guest-orphaned': ofHost(({ state }, host) =>
     guestsOn(host).some(({ uuid }) => !state.get('instances', uuid)),
   ),

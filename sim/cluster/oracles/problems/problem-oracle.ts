@@ -19,7 +19,7 @@ const look_ms = 1_000;
 const looks_per_read = 10;
 
 /** The CPUs of a guest that is `stalled` run, but its writes fail or wait. */
-type Trouble = 'down' | 'stalled' | Exposure;
+type Trouble = 'down' | 'stalled' | 'device-lost' | Exposure;
 
 const down_kinds: readonly ProblemKind[] = [
   'instance-down',
@@ -45,11 +45,18 @@ const replica_kinds: readonly ProblemKind[] = [
 const reports: Readonly<Record<Trouble, readonly ProblemKind[]>> = {
   down: down_kinds,
   stalled: [...down_kinds, ...replica_kinds],
+  'device-lost': [...down_kinds, 'device-lost'],
   'not-managed': [...down_kinds, 'instance-unprotected', 'failover-suspended'],
   'no-secondary': [...down_kinds, ...replica_kinds],
   'no-target': [...down_kinds, 'redundancy-lost'],
   disarmed: [...down_kinds, 'failover-suspended'],
   'no-quorum': [...down_kinds, 'redundancy-lost'],
+};
+
+const trouble_texts: Readonly<Partial<Record<Trouble, string>>> = {
+  down: 'down',
+  stalled: 'stalled',
+  'device-lost': 'without its device',
 };
 
 interface Unreported {
@@ -116,8 +123,9 @@ export class ProblemOracle {
     if (instance.admin_state !== 'up' || instance.forthcoming) return [];
     const running = this.#guests.running(instance);
     if (running === undefined) return ['down'];
-    const exposures = this.#guests.exposures(scene, instance, running);
-    return running.works ? exposures : ['stalled', ...exposures];
+    const troubles: Trouble[] = running.works ? [] : ['stalled'];
+    if (this.#cluster.devices.hasLost(running.host.name, running.qemu)) troubles.push('device-lost');
+    return [...troubles, ...this.#guests.exposures(scene, instance, running)];
   }
 
   #noteTroubles(scene: Scene): void {
@@ -141,7 +149,7 @@ export class ProblemOracle {
       );
       if (is_reported) this.#unreported.delete(key);
       else if (cluster.time.now_ms - since_ms >= limit_ms) {
-        const what = trouble === 'down' || trouble === 'stalled' ? trouble : `unprotected (${trouble})`;
+        const what = trouble_texts[trouble] ?? `unprotected (${trouble})`;
         const listed = problems.map(({ id }) => id).join(', ') || 'nothing';
         cluster.fail(`O39: ${name} has been ${what} for two minutes, but the health check lists ${listed}`);
       }

@@ -9,6 +9,7 @@ import type { Disk, Instance } from '../../../../src/config/model.ts';
 import type { SimCluster } from '../../cluster.ts';
 import type { SimGuest } from '../../host/kernel.ts';
 import type { SimHost } from '../../host/sim-host.ts';
+import { hasDevicesFor } from '../device-supply.ts';
 
 export interface Running {
   readonly host: SimHost;
@@ -101,15 +102,17 @@ export class TrueGuests {
         !node.offline &&
         mirrored.every((disk) => disk.mirror!.in_sync.includes(node.uuid) && this.isCurrent(other, disk)),
     );
-    const has_bridge = holders.some(
-      ({ other }) => instance.nics.length === 0 || this.#cluster.partial.isConnected(other.name),
+    const has_target = holders.some(
+      ({ node, other }) =>
+        (instance.nics.length === 0 || this.#cluster.partial.isConnected(other.name)) &&
+        hasDevicesFor(this.#cluster, state, node, instance),
     );
     const votes = others.filter(({ node }) => voters.includes(node.member)).length;
     const lacks_replica = mirrored.length > 0 && holders.length === 0;
     const found: Readonly<Record<Exposure, boolean>> = {
       'not-managed': !qemu.spec.protected,
       'no-secondary': lacks_replica,
-      'no-target': !lacks_replica && !has_bridge,
+      'no-target': !lacks_replica && !has_target,
       disarmed: Boolean(state.get('meta', meta_key)?.disarmed),
       'no-quorum': voters.length > 1 && 2 * votes <= voters.length,
     };
