@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { burnin_borrows, burnin_source } from '../../src/config/burnin/names.ts';
+import { burnin_source } from '../../src/config/burnin/names.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { unlessAborted } from '../../src/runtime/unless-aborted.ts';
@@ -181,8 +181,9 @@ export class Run {
       () => this.follow(id, view, this.signal),
       isFinalError,
     ).finally(() => clearTimeout(timer));
-    for (const [, , , text] of job.ops.flatMap(({ log }) => log))
-      if (String(text).startsWith(burnin_borrows)) this.warn(String(text));
+    // A guest with devices may borrow a spare, which the administrator must know.
+    for (const [, , type, text] of job.ops.flatMap(({ input, log }) => (input['skein_devices'] ? log : [])))
+      if (type === 'warning') this.warn(String(text));
     if (job.status !== 'success') throw jobFailure(job);
     return job;
   }

@@ -26,8 +26,5 @@ export const burnin_source = 'skein:burnin';
  */
 export const burnin_ready = 'the cluster is ready for the burn-in';
 
-/** A job's warning that begins like this is repeated in the report of the burn-in. */
-export const burnin_borrows = 'a test guest borrows a spare device';
-
 /** The tag of each node that has passed a burn-in. `skein cluster readiness` looks for it. */
 export const burnin_passed_tag = 'skein:burnin-passed';

@@ -69,6 +69,20 @@ async function neededLink(root: string, links: readonly string[]): Promise<strin
   return null;
 }
 
+/** A USB controller takes all of its devices along. */
+function neededUsb(root: string, device: HostDevice, { usb_devices = [] }: HostStorage): string | null {
+  const parents = device.functions.map(({ address }) => `${target(deviceDirectory(root, address))}/`);
+  for (const port of entries(root, 'sys/bus/usb/devices')) {
+    const address = `usb-${port}`;
+    if (!parents.some((parent) => `${target(deviceDirectory(root, address))}/`.startsWith(parent))) continue;
+    if (address !== device.address && usb_devices.includes(address))
+      return `its device ${address} is in a pool; remove that first`;
+    if ([...usbInterfaces(root, address).values()].includes(program_driver))
+      return `a program on the host uses ${address}; stop that program`;
+  }
+  return null;
+}
+
 type Children = (device_class: string) => readonly string[];
 
 /** A keyboard has a letter key. The last word of the mask has the lowest codes, and that of Q is 16. */
@@ -103,9 +117,8 @@ export async function whyNeeded(
   const addresses = device.functions.map(({ address }) => address);
   const children: Children = (device_class) => childrenOf(root, addresses, device_class);
   if (children('watchdog').length > 0) return "it is the host's watchdog";
-  if ([...usbInterfaces(root, device.address).values()].includes(program_driver))
-    return 'a program on the host uses it; stop that program';
   return (
+    neededUsb(root, device, storage) ??
     (await neededDisk(root, children('block'), storage)) ??
     (await neededLink(root, children('net'))) ??
     (await neededConsole(root, device, children))

@@ -16,10 +16,12 @@ export interface HostDevice extends Pick<DeviceMember, 'address' | 'functions' |
   readonly problem?: string;
 }
 
-/** What Skein keeps on this host's disks, although the kernel may not be using those disks at the moment. */
+/** What Skein relies on in this host, although the kernel may not be using it at the moment. */
 export interface HostStorage {
   readonly volume_groups: readonly string[];
   readonly block_devices: readonly string[];
+  /** The addresses of the USB devices that are in pools. */
+  readonly usb_devices?: readonly string[];
 }
 
 /** A device that a guest gets for one run. */

@@ -38,6 +38,7 @@ export const addresses = {
   uplink: '0000:00:05.0',
   watchdog: '0000:00:06.0',
   console: '0000:00:07.0',
+  xhci: '0000:00:0a.0',
   nvme: '0000:01:00.0',
   scratch: '0000:02:00.0',
   usb: 'usb-2-1',
@@ -184,7 +185,9 @@ export async function withIommuCluster(t: CleanUp): Promise<IommuCluster> {
   const witness = spawn(
     'setpriv',
     [
-      ...['--pdeathsig', 'TERM', 'ip', 'netns', 'exec', hosts[0]!.namespace, installed('skeind')],
+      ...['--pdeathsig', 'TERM', 'ip', 'netns', 'exec', hosts[0]!.namespace],
+      // `ip netns exec` makes a mount namespace, so the witness's storage directory is not this machine's.
+      ...['sh', '-c', 'mount -t tmpfs witness /srv && exec "$@"', 'sh', installed('skeind')],
       ...[
         '--name',
         'witness',
@@ -222,7 +225,7 @@ export async function withIommuCluster(t: CleanUp): Promise<IommuCluster> {
     });
   await waitUntil(async () => fs.existsSync(socket), 'the witness', slow_ms);
   // Emulated hosts are slow, and a late renewal would kill the guests under test.
-  const settings = ['--enabled-disk-templates', 'diskless', '--ha', 'lease_ms=30s,renew_ms=3s'];
+  const settings = ['--enabled-disk-templates', 'file,diskless', '--ha', 'lease_ms=30s,renew_ms=3s'];
   await ok(skein('cluster', 'init', '--primary-ip', '10.99.0.254', ...settings, 'iommu'));
   await ok(skein('node', 'modify', '--vm-capable', 'no', 'witness'));
   for (const host of hosts) {

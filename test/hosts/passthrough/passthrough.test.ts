@@ -12,19 +12,23 @@ test('hosts with an IOMMU', { skip: await whyNoEmulatedHost() }, async (t) => {
   const json = async (...args) => JSON.parse(await ok(skein('--json', ...args)));
   const until = (what, holds) => waitUntil(holds, what, slow_ms, 1_000);
   const problems = async () => (await skein('alert', 'list')).stdout;
-  const add = (name, ...more) =>
-    skein(
-      'instance',
-      'add',
-      '-t',
-      'diskless',
-      '--no-install',
-      '--no-nics',
-      '-B',
-      'memory=128m',
-      ...more,
-      name,
+  async function add(name, ...more) {
+    await ok(
+      skein(
+        'instance',
+        'add',
+        '-t',
+        'diskless',
+        '--no-install',
+        '--no-nics',
+        '-B',
+        'memory=128m',
+        ...more,
+        name,
+      ),
     );
+    await ok(skein('instance', 'start', name));
+  }
   async function writesTo(host, disk) {
     const before = host.countOn(disk);
     await until(`a write to ${disk} of ${host.name}`, async () => host.countOn(disk) !== before);
@@ -51,7 +55,8 @@ test('hosts with an IOMMU', { skip: await whyNoEmulatedHost() }, async (t) => {
     await ok(skein('device', 'pool', 'add', 'nvme', `h2:${addresses.nvme}`));
     await ok(skein('device', 'pool', 'add', 'stick', `h2:${addresses.usb}`));
     await refused(skein('device', 'pool', 'add', 'again', `h2:${addresses.nvme}`), /already in pool nvme/);
-    await ok(add('nas', '--device', 'pool=nvme', '--device', 'pool=stick'));
+    await refused(skein('device', 'pool', 'add', 'hub', `h2:${addresses.xhci}`), /usb-2-1 is in a pool/);
+    await add('nas', '--device', 'pool=nvme', '--device', 'pool=stick');
     await writesTo(h2, 'nvme');
     await writesTo(h2, 'usb');
     const status = await ok(
@@ -77,7 +82,7 @@ test('hosts with an IOMMU', { skip: await whyNoEmulatedHost() }, async (t) => {
 
   await t.test('the prediction names the pool that lacks a spare', async () => {
     await ok(skein('device', 'pool', 'add', '--interchangeable', 'scratch', `h1:${addresses.scratch}`));
-    await ok(add('ml', '--device', 'pool=scratch', '-H', 'machine_version=q35'));
+    await add('ml', '--device', 'pool=scratch', '-H', 'machine_version=q35');
     await writesTo(h1, 'scratch');
     assert.match((await skein('ha', 'what-if', 'h1')).stdout, /ml.*device pool scratch/s);
     await ok(skein('device', 'pool', 'modify', '--add', `h2:${addresses.scratch}`, 'scratch'));
@@ -103,7 +108,10 @@ test('hosts with an IOMMU', { skip: await whyNoEmulatedHost() }, async (t) => {
   });
 
   await t.test('the burn-in tests a pool', async () => {
-    await ok(skein('cluster', 'burnin', '--device-pool', 'scratch'));
+    await ok(skein('instance', 'remove', '-f', '--shutdown-timeout', '0', 'ml'));
+    await ok(
+      skein('cluster', 'burnin', '--device-pool', 'scratch', '--no-hardware', '--no-disks', '--no-nics'),
+    );
   });
 
   await t.test('a device that leaves its pool goes back to its host', async () => {

@@ -5,7 +5,6 @@
  * any change in a group that already lacks the reserve.
  */
 
-import { burnin_borrows } from '../../../config/burnin/names.ts';
 import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
 import { usersOf } from '../../../config/devices/pools.ts';
 import type { Instance } from '../../../config/model.ts';
@@ -45,7 +44,7 @@ export async function keepReserve(
   if (short === undefined || is_off) {
     for (const { node_name, reasons } of stranded.filter((one) => lenders.includes(one.node_name)))
       await log(
-        `${burnin_borrows} on which N+1 depends: if node ${node_name} failed meanwhile, ${reasons[0]}`,
+        `a test guest borrows a spare device on which N+1 depends: if node ${node_name} failed meanwhile, ${reasons[0]}`,
         'warning',
       );
     return;

@@ -50,8 +50,8 @@ export function unusedSettings(state: StateView, given: CreateParams, plan: Plan
     ...creationWarnings(state, instance, given.osparams_secret ?? {}, from_image && instance.os === ''),
   );
   found.push(...lostIdentity(given.machine, instance), ...sharedUuid(state, instance));
-  if (given.skein_devices) found.push(...deviceLosses(state, [], instance));
-  else found.push(...leftOutDevices(state, given.machine?.devices, instance));
+  if (!given.skein_devices) found.push(...leftOutDevices(state, given.machine?.devices, instance));
+  else if (!instance.burnin) found.push(...deviceLosses(state, [], instance));
   if (isNewSystem(data_source)) found.push(...memoryWarnings(state, instance));
   const is_copy =
     data_source.kind === 'clone' || (data_source.kind === 'backup' && instance.original_uuid === undefined);
