@@ -1,6 +1,6 @@
 /** Answers questions about device pools, and about the instances that use them. */
 
-import type { DeviceMember, DevicePool, Instance, InstanceDevice } from '../model.ts';
+import type { DeviceMember, DevicePool, Instance, InstanceDevice, Project } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
 
 type Reader = Pick<TableReader, 'get' | 'find'>;
@@ -56,4 +56,9 @@ export function unpromised(state: Reader, pool: DevicePool, node: string, except
 export function projectDevices(state: Reader, project: string, pool: string): number {
   const users = usersOf(state, pool).filter((user) => user.project === project);
   return users.reduce((sum, user) => sum + countIn(user, pool), 0);
+}
+
+/** Returns how many devices of the pool the project may have, or undefined if the pool is not granted. */
+export function deviceQuota({ device_pools = {} }: Project, pool: string): number | undefined {
+  return Object.hasOwn(device_pools, pool) ? (device_pools[pool] ?? Infinity) : undefined;
 }

@@ -4,7 +4,7 @@
  */
 
 import { because } from '../../errors/error-info.ts';
-import { projectDevices } from '../devices/pools.ts';
+import { deviceQuota, projectDevices } from '../devices/pools.ts';
 import { isActive } from '../jobs/job-status.ts';
 import { jobKey } from '../keys.ts';
 import { levelHas } from '../levels.ts';
@@ -217,7 +217,7 @@ function checkDeviceQuotas(change: Transition): void {
     for (const { pool } of instance.devices) {
       const [used, wanted] = [before, after].map((draft) => projectDevices(draft, project.name, pool));
       if (wanted! <= used!) continue;
-      const limit = new Map(Object.entries(project.device_pools ?? {})).get(pool);
+      const limit = deviceQuota(project, pool);
       if (limit === undefined)
         refuse(
           'denied',
@@ -225,7 +225,7 @@ function checkDeviceQuotas(change: Transition): void {
           because('project-refuses'),
         );
       const noun = `devices of pool ${pool}`;
-      if (limit !== null && wanted! > limit)
+      if (wanted! > limit)
         refuseOverQuota(project, [noun], [excessText(noun, '', used!, 0, wanted! - used!, limit)]);
     }
   }

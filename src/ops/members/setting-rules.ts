@@ -4,6 +4,7 @@
  */
 
 import type { StateView } from '../../config/api.ts';
+import { deviceQuota } from '../../config/devices/pools.ts';
 import { isTemplateName, templateOf, usesProviders } from '../../config/disk-templates.ts';
 import { member_values } from '../../config/hypervisors/host-access.ts';
 import {
@@ -110,7 +111,7 @@ export const usablePool: Rule = (name, { state, project }) => {
 };
 
 const grantedDevicePool: Rule = (name, { project }) => {
-  if (typeof name === 'string' && Object.hasOwn(project.device_pools ?? {}, name)) return name;
+  if (typeof name === 'string' && deviceQuota(project, name) !== undefined) return name;
   throw unavailable('device pool', name);
 };
 

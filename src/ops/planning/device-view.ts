@@ -1,8 +1,8 @@
 /** Device pools as placement and the repair planner see them. Pure. */
 
 import type { StateView } from '../../config/api.ts';
-import { countIn, whyWithdrawn } from '../../config/devices/pools.ts';
-import type { DeviceMember, Instance } from '../../config/model.ts';
+import { countIn, unpromised, whyWithdrawn } from '../../config/devices/pools.ts';
+import type { DeviceMember, DevicePool, Instance } from '../../config/model.ts';
 import type { DeviceNeed } from '../../placement/model/cluster.ts';
 import type { ChosenInstance } from '../placement-types.ts';
 import type { LiveNode } from '../types.ts';
@@ -70,4 +70,16 @@ export function nodeDevices(
     }, 0);
     return working.length > lingering ? [{ pool, count: working.length - lingering }] : [];
   });
+}
+
+/** Returns how many working devices of the pool the node has that no instance needs. */
+export function freeDevices(
+  state: StateView,
+  pool: DevicePool,
+  node: string,
+  report: LiveNode | undefined,
+): number {
+  const working = nodeDevices(state, node, report).find((each) => each.pool === pool.name)?.count ?? 0;
+  const unusable = pool.members.filter((member) => member.node === node).length - working;
+  return Math.max(0, unpromised(state, pool, node, '') - unusable);
 }

@@ -2,9 +2,11 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { SavedDevice } from '../../../config/devices/device-schemas.ts';
-import { countIn, unpromised } from '../../../config/devices/pools.ts';
-import type { Instance, InstanceDevice } from '../../../config/model.ts';
-import { needNode } from '../common/lookup.ts';
+import { countIn, deviceQuota, projectDevices, unpromised } from '../../../config/devices/pools.ts';
+import type { DevicePool, Instance, InstanceDevice } from '../../../config/model.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { freeDevices } from '../../planning/device-view.ts';
+import { isLost, needNode } from '../common/lookup.ts';
 import type { CreateSettings } from '../instance/create/create-params.ts';
 import type { DeviceChange } from './device-params.ts';
 import { changeDevices } from './instance-devices.ts';
@@ -12,45 +14,48 @@ import { changeDevices } from './instance-devices.ts';
 /**
  * Returns the saved devices that a copy of an instance can get. It never gets a tied device, which may hold
  * another guest's data, and a missing or full pool must not keep anybody from restoring a backup.
- * @param node The UUID of the copy's node, or null if any node will do.
+ * @param available Returns how many devices of the pool the copy may take.
  */
 function devicesForCopy(
   state: StateView,
   saved: readonly SavedDevice[],
-  node: string | null,
-  instance: string,
+  available: (pool: DevicePool) => number,
 ): readonly InstanceDevice[] {
-  const distinct = [...new Map(saved.map((device) => [device.ordinal, device])).values()];
-  const possibleOn = (uuid: string): readonly InstanceDevice[] =>
-    distinct.filter((device) => {
-      const pool = state.get('device_pools', device.pool);
-      if (pool?.kind !== device.kind || pool.is_tied) return false;
-      return unpromised(state, pool, uuid, instance) >= countIn({ devices: distinct }, pool.name);
-    });
-  if (distinct.length === 0) return [];
-  const choices = (node === null ? state.list('nodes').map(({ uuid }) => uuid) : [node]).map(possibleOn);
-  return choices.reduce((best, other) => (other.length > best.length ? other : best), []);
+  // A backup is untrusted, and may have one ordinal twice.
+  const devices = [...new Map(saved.map((device) => [device.ordinal, device])).values()];
+  return devices.filter((device) => {
+    const pool = state.get('device_pools', device.pool);
+    return pool?.kind === device.kind && !pool.is_tied && available(pool) >= countIn({ devices }, pool.name);
+  });
 }
 
 /** Returns the devices of a new instance: those of the request, or else those of its original. */
 export function devicesOfNew(
-  state: StateView,
+  { state, ports }: Pick<RunContext, 'state' | 'ports'>,
   given: Pick<
     CreateSettings,
     'skein_devices' | 'machine' | 'pnode' | 'project' | 'is_test_copy' | 'rehearsal'
   >,
-  uuid: string,
 ): readonly InstanceDevice[] {
-  const node = given.pnode === null ? null : needNode(state, given.pnode).uuid;
+  const named = given.pnode === null ? null : needNode(state, given.pnode);
   const changes = (given.skein_devices ?? []).map((wanted): DeviceChange => ['add', -1, wanted]);
-  if (changes.length > 0) return changeDevices(state, [], changes, node);
+  if (changes.length > 0) return changeDevices(state, [], changes, named?.uuid ?? null);
+  const saved = given.machine?.devices;
   // A test must not take a spare, and a passed NIC would connect it to the real network.
-  if (given.is_test_copy || given.rehearsal) return [];
+  if (saved === undefined || given.is_test_copy || given.rehearsal) return [];
   const project = state.get('projects', given.project ?? '');
-  const granted = (given.machine?.devices ?? []).filter(
-    ({ pool }) => project === undefined || Object.hasOwn(project.device_pools ?? {}, pool),
-  );
-  return devicesForCopy(state, granted, node, uuid);
+  const granted = (pool: string): number =>
+    project ? (deviceQuota(project, pool) ?? 0) - projectDevices(state, project.name, pool) : Infinity;
+  const nodes = named
+    ? [named]
+    : state.list('nodes').filter((node) => !isLost(node) && !node.drained && !node.offline);
+  return nodes
+    .map(({ uuid: node }) =>
+      devicesForCopy(state, saved, (pool) =>
+        Math.min(granted(pool.name), freeDevices(state, pool, node, ports.live(node))),
+      ),
+    )
+    .reduce((best, other) => (other.length > best.length ? other : best), []);
 }
 
 /** A former primary keeps its tied devices for the day on which it takes over again. */
@@ -59,7 +64,7 @@ export function devicesOfStandby(
   { uuid, owner, devices = [] }: Instance,
   saved: readonly SavedDevice[] = [],
 ): readonly InstanceDevice[] {
-  const copied = devicesForCopy(state, saved, owner.node, uuid);
+  const copied = devicesForCopy(state, saved, (pool) => unpromised(state, pool, owner.node, uuid));
   const tied = devices.filter(
     ({ member, ordinal }) => member !== undefined && !copied.some((device) => device.ordinal === ordinal),
   );

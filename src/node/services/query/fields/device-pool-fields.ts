@@ -1,8 +1,8 @@
 /** The query fields of device pools, and of the devices that instances have. */
 
-import { countIn, memberName, usersOf } from '../../../../config/devices/pools.ts';
+import { memberName, usersOf } from '../../../../config/devices/pools.ts';
 import type { DevicePool, Instance } from '../../../../config/model.ts';
-import { memberProblem, nodeDevices } from '../../../../ops/planning/device-view.ts';
+import { freeDevices, memberProblem } from '../../../../ops/planning/device-view.ts';
 import type { QueryContext } from '../context.ts';
 import { type Field, field, itemFields } from '../field.ts';
 import { createResource, type Resource } from '../resource.ts';
@@ -16,14 +16,13 @@ const reportOf = ({ state, heard }: QueryContext, node: string) => heard(state.g
 const working = ({ context, members }: PoolRow): number =>
   members.filter((one) => memberProblem(context.state, one, reportOf(context, one.node)) === null).length;
 
-function free({ context, name, members, is_tied }: PoolRow): number {
-  const { state } = context;
-  const users = usersOf(state, name).filter(({ admin_state }) => is_tied || admin_state !== 'offline');
-  return [...new Set(members.map(({ node }) => node))].reduce((sum, node) => {
-    const present = nodeDevices(state, node, reportOf(context, node)).find(({ pool }) => pool === name);
-    const taken = users.reduce((all, user) => all + (user.owner.node === node ? countIn(user, name) : 0), 0);
-    return sum + Math.max(0, (present?.count ?? 0) - taken);
-  }, 0);
+function free(pool: PoolRow): number {
+  const { context, members } = pool;
+  const nodes = [...new Set(members.map(({ node }) => node))];
+  return nodes.reduce(
+    (sum, node) => sum + freeDevices(context.state, pool, node, reportOf(context, node)),
+    0,
+  );
 }
 
 const live = { live: true } as const;

@@ -145,7 +145,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     ...(given.skein_burnin && { burnin: given.skein_burnin }),
     ...(given.forthcoming && { forthcoming: true as const }),
   } as const;
-  const asked_devices = devicesOfNew(state, given, uuid);
+  const asked_devices = devicesOfNew(ctx, given);
   const passed_through = asked_devices.length > 0 && { devices: asked_devices };
   checkPciBus(state, { ...own, ...passed_through });
   const wanted = {
