@@ -3,11 +3,14 @@ import { Option } from 'commander';
 import { allowedValues, durationText } from '../../cli/commands/cluster/list-parameters.ts';
 import { defaultText } from '../../cli/commands/cluster/parameter-options.ts';
 import { cluster_parameter_list } from '../../src/config/cluster/cluster-parameters.ts';
-import { ha_parameter_list } from '../../src/config/ha/ha-parameters.ts';
+import { ha_parameter_list, ha_profiles } from '../../src/config/ha/ha-parameters.ts';
 import { hypervisors } from '../../src/config/hypervisors/index.ts';
 import { code, page, prose, sentence, table } from './markdown.ts';
 
 export function clusterParametersPage(): string {
+  const fast_values = Object.entries(ha_profiles.fast).map(([name, ms]) =>
+    code(`${name}=${durationText(ms)}`),
+  );
   return page('Cluster and HA parameters', [
     '`skein cluster list-parameters` prints the same list, and `skein cluster info` shows the current values.',
     '## Cluster parameters',
@@ -32,6 +35,7 @@ export function clusterParametersPage(): string {
         return [code(name), code(format(row.default)), meaning];
       }),
     ),
+    `[\`--ha profile=fast\`](../guide/watchdog.md#fail-over-faster) sets ${fast_values.join(', ')}.`,
   ]);
 }
 
