@@ -33,31 +33,73 @@ export function parameters(command: Command): readonly (readonly [string, string
   ];
 }
 
-function parameterTable(command: Command): string {
-  const rows = parameters(command).map(([term, description]) => [code(term), prose(description)]);
+type Parameter = ReturnType<typeof parameters>[number];
+
+/** An option is described only once if at least this many commands have it with the same text. */
+const min_commands_of_common_option = 10;
+
+/** The last flag of an option, such as `--output` for `-o, --output <fields>`. An argument has none. */
+const flagOf = ([term]: Parameter): string | undefined => /(?<=^|, )-[\w-]+(?= |$)/.exec(term)?.[0];
+
+const keyOf = (parameter: Parameter): string => parameter.join('\n');
+
+const commandsBelow = (command: Command): readonly Command[] =>
+  subcommands(command).flatMap((child) => [child, ...commandsBelow(child)]);
+
+/**
+ * The options that many commands share, sorted by their flags. Commands name them only by the flag, so a flag
+ * that has several texts is common only with the most frequent one.
+ */
+function commonOptions(program: Command): readonly Parameter[] {
+  const options = commandsBelow(program).flatMap(parameters).filter(flagOf);
+  const frequent = [...Map.groupBy(options, keyOf).values()]
+    .filter((uses) => uses.length >= min_commands_of_common_option)
+    .toSorted((a, b) => b.length - a.length)
+    .map((uses) => uses[0]!);
+  return [...Map.groupBy(frequent, flagOf).values()]
+    .map((texts) => texts[0]!)
+    .toSorted((a, b) => flagOf(a)!.localeCompare(flagOf(b)!, 'en'));
+}
+
+function parameterTable(list: readonly Parameter[]): string {
+  const rows = list.map(([term, description]) => [code(term), prose(description)]);
   return rows.length === 0 ? '' : table(['Argument or option', 'Meaning'], rows);
 }
 
-function sections(command: Command, path: readonly string[]): readonly string[] {
+/** @param common_keys has the key of each common option. */
+function sections(
+  command: Command,
+  path: readonly string[],
+  common_keys: ReadonlySet<string>,
+): readonly string[] {
   const below = subcommands(command);
+  const isCommon = (parameter: Parameter): boolean => common_keys.has(keyOf(parameter));
+  const all = parameters(command);
+  const common_flags = all.filter(isCommon).map((each) => code(flagOf(each)!));
   const examples = examplesOf(command).flatMap(({ line, note }) => (note ? [`# ${note}`, line] : [line]));
   return [
     `${'#'.repeat(path.length)} ${path.join(' ')}`,
     sentence(command.description()),
     below.length === 0 ? `Usage: ${code(command.createHelp().commandUsage(command))}` : '',
-    parameterTable(command),
+    parameterTable(all.filter((each) => !isCommon(each))),
+    common_flags.length === 0 ? '' : `[Common options](#common-options): ${common_flags.join(', ')}`,
     examples.length === 0 ? '' : ['```sh', ...examples, '```'].join('\n'),
-    ...below.flatMap((child) => sections(child, [...path, child.name()])),
+    ...below.flatMap((child) => sections(child, [...path, child.name()], common_keys)),
   ];
 }
 
 export async function commandsPage(): Promise<string> {
   const program = await wholeProgram();
   const groups = subcommands(program);
+  const common = commonOptions(program);
+  const common_keys = new Set(common.map(keyOf));
   return page('Commands', [
     groups.map((group) => `[${group.name()}](#skein-${group.name()})`).join(', '),
     'Every command takes these options. See also the [exit codes](exit-codes.md).',
-    parameterTable(program),
-    ...groups.flatMap((group) => sections(group, ['skein', group.name()])),
+    parameterTable(parameters(program)),
+    '## Common options',
+    'Many commands share these options. Each command below names those that it takes.',
+    parameterTable(common),
+    ...groups.flatMap((group) => sections(group, ['skein', group.name()], common_keys)),
   ]);
 }

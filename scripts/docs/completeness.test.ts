@@ -1,10 +1,13 @@
-/** The lists of the manual that cannot be generated must still name everything that the code has. */
+/** The lists of the manual must name everything that the code has. */
 import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import type { Command } from 'commander';
 import { default_os_paths } from '../../src/drivers/os/os-definition.ts';
 import { default_provider_paths } from '../../src/drivers/storage/ext/provider.ts';
+import { commandsPage, parameters, subcommands, wholeProgram } from './commands.ts';
+import { code, prose, table } from './markdown.ts';
 import { network_ports } from './ports.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -26,6 +29,32 @@ function assertNamed(page: string, names: readonly string[]): void {
   );
   assert.deepEqual(missing, []);
 }
+
+test('the command reference describes each option, at its command or as a common option', async () => {
+  const sections = new Map(
+    (await commandsPage())
+      .split(/^##+ /m)
+      .map((text) => text.split('\n'))
+      .map(([heading, ...lines]) => [heading, lines]),
+  );
+  const rowsOf = (lines: readonly string[]) => lines.filter((line) => line.startsWith('| `'));
+  const common_rows = rowsOf(sections.get('Common options')!);
+  function check(command: Command, path: string): void {
+    const lines = sections.get(path)!;
+    const named = matchesIn(lines.find((line) => line.startsWith('[Common options]')) ?? '', /`([^`]+)`/g);
+    const named_rows = named.flatMap((flag) =>
+      common_rows.filter((row) => row.split('`')[1]!.split(/,? /).includes(flag)),
+    );
+    const expected = parameters(command).map(([term, description]) => [code(term), prose(description)]);
+    assert.deepEqual(
+      [...rowsOf(lines), ...named_rows].sort(),
+      rowsOf(table([], expected).split('\n')).sort(),
+      path,
+    );
+    for (const child of subcommands(command)) check(child, `${path} ${child.name()}`);
+  }
+  for (const group of subcommands(await wholeProgram())) check(group, `skein ${group.name()}`);
+});
 
 test('the table for the firewall has every port', () => {
   assertNamed(
