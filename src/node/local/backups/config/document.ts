@@ -8,6 +8,7 @@ import * as z from 'zod';
 import type { StateView } from '../../../../config/api.ts';
 import { identityOf } from '../../../../config/backups/backup-owner.ts';
 import { runOfName } from '../../../../config/burnin/names.ts';
+import { memberName } from '../../../../config/devices/pools.ts';
 import { cluster_key } from '../../../../config/keys.ts';
 import type { Cluster, Instance } from '../../../../config/model.ts';
 import { whyReserved } from '../../../../config/sites/site-target.ts';
@@ -48,7 +49,7 @@ export const other_tables: Readonly<Record<Exclude<TableName, SavedTable>, strin
   pending_removals: 'They describe the lost disks.',
   aside_replicas: 'They describe the lost disks.',
   former_disks: 'They describe the lost disks.',
-  device_pools: 'Their devices are lost with the hosts.',
+  device_pools: 'Their devices are lost with the hosts. Their names and members are noted.',
   pool_markers: 'They describe the storage of the lost hosts.',
   replica_generations: 'They describe the lost disks.',
   jobs: 'They are history.',
@@ -70,6 +71,11 @@ export interface SavedInstance extends Pick<Instance, 'name' | 'nics' | 'admin_s
   readonly osparams_private: Instance['osparams'];
 }
 
+export interface SavedDevicePool extends Pick<Tables['device_pools'], 'name' | 'is_tied'> {
+  /** The name of a device is `NODE:ADDRESS`. */
+  readonly devices: readonly { readonly name: string; readonly model: string }[];
+}
+
 export type ConfigDocument = { readonly [T in SavedTable]: readonly Tables[T][] } & {
   readonly format: 'skein-configuration';
   readonly version: 1;
@@ -80,6 +86,8 @@ export type ConfigDocument = { readonly [T in SavedTable]: readonly Tables[T][] 
   readonly nodes: readonly Pick<Tables['nodes'], 'uuid' | 'name' | 'group' | 'tags'>[];
   readonly instances: readonly SavedInstance[];
   readonly images: readonly string[];
+  /** Undefined if there were none, and in the documents of earlier releases. */
+  readonly device_pools?: readonly SavedDevicePool[];
   readonly acme: boolean;
 };
 
@@ -93,6 +101,11 @@ export function documentOf(state: StateView, target: string, time: number): Conf
     ...cluster
   } = state.get('cluster', cluster_key)!;
   const tables: object = Object.fromEntries(saved_tables.map((table) => [table, state.list(table)]));
+  const device_pools = state.list('device_pools').map(({ name, is_tied, members }) => ({
+    name,
+    is_tied,
+    devices: members.map((member) => ({ name: memberName(state, member), model: member.model })),
+  }));
   return {
     format: 'skein-configuration',
     version: 1,
@@ -114,6 +127,7 @@ export function documentOf(state: StateView, target: string, time: number): Conf
         return { name, identity: identityOf(instance), project, admin_state, nics, osparams_private };
       }),
     images: state.list('images').flatMap(({ name }) => (runOfName(name) === null ? name : [])),
+    ...(device_pools.length > 0 && { device_pools }),
     acme: state.count('acme') > 0,
   };
 }

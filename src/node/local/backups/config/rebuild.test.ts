@@ -10,6 +10,7 @@ import { bob, projectAdd, require_login } from '../../../../config/testing/proje
 import { documentOf, other_tables, parseDocument, saved_tables } from './document.ts';
 import { chooseBackup } from './methods.ts';
 import { rebuild } from './rebuild/rebuild.ts';
+import { remainingWork } from './rebuild/remaining.ts';
 import { convertSecrets } from './secrets.ts';
 
 /** This file represents the configuration backups that users already have, so it must never be changed. */
@@ -106,6 +107,47 @@ test('a project whose quota has been used is rebuilt', () => {
   const projects = saved.projects.map((each) => ({ ...each, holds: [] }));
   Array.from(rebuild({ saved: { ...saved, projects }, state, target: 'vault', time }));
   assert.ok(state.get('projects', 'shop'));
+});
+
+const level_7: Command = { type: 'cluster-set', time, changes: { feature_level: 7 } };
+
+function addDevicePool(state: State, name: string, address: string, is_tied = false): void {
+  const functions = [{ address, id: '10de:27b8' }];
+  const members = [{ uuid: address, node: state.list('nodes')[0]!.uuid, address, functions, model: 'L4' }];
+  const pool = { uuid: name, name, kind: 'pci', is_tied, members } as const;
+  assert.ok(state.apply(state.index + 1, { type: 'device-pool-add', time, pool }).ok);
+}
+
+test('a project keeps its members without its device pools, and the administrator is told of those', () => {
+  const lost = newCluster(level_7);
+  addDevicePool(lost, 'l4', '0000:41:00.0');
+  addDevicePool(lost, 'nvme', '0000:02:00.0', true);
+  const { device_pools, nodes } = parseDocument(JSON.stringify(documentOf(lost, 'vault', time)));
+  const projects = saved.projects.map((each) => ({ ...each, device_pools: { l4: 2, nvme: null } }));
+  function rebuilt(state: State) {
+    const context = { saved: { ...saved, projects, device_pools }, state, target: 'vault', time };
+    const { outcome } = [...rebuild(context)].find((step) => step.outcome.name === 'shop')!;
+    assert.deepEqual(state.get('projects', 'shop')?.grants, saved.projects[0]!.grants);
+    const work = remainingWork(context, false).filter((line) => line.includes('device'));
+    return [outcome.note, state.get('projects', 'shop')!.device_pools, ...work];
+  }
+  const add = 'Add these device pools again (skein device pool add). The lost ones had';
+  const grant = 'Grant these device pools again (skein project modify --device-pools)';
+  const node = nodes[0]!.name;
+  assert.deepEqual(rebuilt(newCluster()), [
+    'it lacks device pool l4, device pool nvme',
+    undefined,
+    `${add}: l4 (interchangeable; L4 at ${node}:0000:41:00.0), nvme (tied; L4 at ${node}:0000:02:00.0)`,
+    `${grant}: l4=2 to shop, nvme to shop`,
+  ]);
+  const prepared = newCluster(level_7);
+  addDevicePool(prepared, 'l4', '0000:81:00.0');
+  assert.deepEqual(rebuilt(prepared), [
+    'it lacks device pool nvme',
+    { l4: 2 },
+    `${add}: nvme (tied; L4 at ${node}:0000:02:00.0)`,
+    `${grant}: nvme to shop`,
+  ]);
 });
 
 test('the target of a site is not saved', () => {

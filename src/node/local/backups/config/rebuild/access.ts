@@ -49,7 +49,8 @@ function isRestoredMember(context: Context, member: string): boolean {
 /**
  * Restores a project without its quota reservations (`holds`), which belonged to jobs of the lost cluster.
  */
-function addProject(context: Context, { holds: _ended, pools = {}, ...old }: Tables['projects']): Decision {
+function addProject(context: Context, saved_project: Tables['projects']): Decision {
+  const { holds: _ended, pools = {}, device_pools = {}, ...old } = saved_project;
   const { saved, state, time } = context;
   const missing: string[] = [];
   const drop = (what: string): [] => {
@@ -62,9 +63,13 @@ function addProject(context: Context, { holds: _ended, pools = {}, ...old }: Tab
   const granted = Object.entries(pools).flatMap((grant) =>
     known.includes(grant[0]) ? [grant] : drop(`storage pool ${grant[0]}`),
   );
+  const devices = Object.entries(device_pools).flatMap((grant) =>
+    state.get('device_pools', grant[0]) ? [grant] : drop(`device pool ${grant[0]}`),
+  );
   const project = {
     ...withoutStamps(old),
     ...(granted.length > 0 && { pools: Object.fromEntries(granted) }),
+    ...(devices.length > 0 && { device_pools: Object.fromEntries(devices) }),
     networks: old.networks.flatMap(
       (uuid) => state.get('networks', uuid)?.uuid ?? drop(`network ${nameOf('networks', uuid)}`),
     ),

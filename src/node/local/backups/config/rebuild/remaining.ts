@@ -3,7 +3,26 @@
  * which to take them.
  */
 
-import { type Context, groupOf, instanceOf } from './item.ts';
+import type { SavedDevicePool } from '../document.ts';
+import { type Context, groupOf, instanceOf, isRestored } from './item.ts';
+
+function poolText({ name, is_tied, devices }: SavedDevicePool): string {
+  const models = [...Map.groupBy(devices, ({ model }) => model)].map(
+    ([model, same]) => `${model} at ${same.map((device) => device.name).join(' ')}`,
+  );
+  return `${name} (${[is_tied ? 'tied' : 'interchangeable', ...models].join('; ')})`;
+}
+
+/** Returns the grants of device pools that the restored projects lack, each with its quota. */
+function lostGrants(context: Context): readonly string[] {
+  return context.saved.projects.flatMap(({ name, device_pools = {} }) => {
+    if (!isRestored(context, 'projects', name)) return [];
+    const granted = context.state.get('projects', name)?.device_pools ?? {};
+    return Object.entries(device_pools)
+      .filter(([pool]) => !Object.hasOwn(granted, pool))
+      .map(([pool, limit]) => `${limit === null ? pool : `${pool}=${limit}`} to ${name}`);
+  });
+}
 
 export function remainingWork(context: Context, is_read_only: boolean): readonly string[] {
   const { saved, state, target } = context;
@@ -30,6 +49,11 @@ export function remainingWork(context: Context, is_read_only: boolean): readonly
       'Add these images again (skein image add)',
       saved.images.filter((name) => !images.has(name)),
     ),
+    listed(
+      'Add these device pools again (skein device pool add). The lost ones had',
+      (saved.device_pools ?? []).filter(({ name }) => !state.get('device_pools', name)).map(poolText),
+    ),
+    listed('Grant these device pools again (skein project modify --device-pools)', lostGrants(context)),
     saved.acme && state.count('acme') === 0 && 'Turn ACME on again.',
     listed(
       'Restore these instances (skein backup restore)',
