@@ -25,6 +25,8 @@ const later_fields: readonly string[] = [
   'pools',
   'disk.pools',
   'former_uuids',
+  'devices',
+  'device_pools',
 ];
 
 export async function queryRows<Row>(

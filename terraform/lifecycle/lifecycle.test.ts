@@ -3,7 +3,9 @@ import { test } from 'node:test';
 import { complete, validate } from '../model/attributes.ts';
 import { refreshValues } from '../model/compare.ts';
 import { instance } from '../resources/instance/instance.ts';
-import { changes } from '../resources/instance/opcodes.ts';
+import { changes, creation } from '../resources/instance/opcodes.ts';
+import { deviceBlocks } from '../resources/instance/passed-devices.ts';
+import { project } from '../resources/project.ts';
 import { planChange } from './plan.ts';
 import { refresh } from './read.ts';
 
@@ -12,9 +14,9 @@ const disk = (name, size_mib = 10, previous_name = null) => ({ name, previous_na
 const vm = (values = {}) =>
   complete(attributes, { id: 'u', name: 'vm', image: 'one', disk: [disk('a'), disk('b')], ...values });
 
-function opsFor(wanted, is_named = true, present = {}) {
+function opsFor(wanted, is_named = true, present = {}, reported = {}) {
   const slots = { nic: [], disk: ['a', 'b'].map((name) => ({ name, uuid: `uuid-${name}`, is_named })) };
-  return changes({ ...vm(present), slots }, vm(wanted));
+  return changes({ ...vm(present), slots, ...reported }, vm(wanted));
 }
 
 test('the image is the only attribute that replaces an instance', () => {
@@ -120,4 +122,49 @@ test('each job checks the role of its instance, if all nodes know the parameter'
     await assert.rejects(instance.remove(context, present), /submitted/);
     assert.deepEqual(conditions, [expected, expected, expected]);
   }
+});
+
+const tie = (slot) => ({ pool: 'nvme', address: `n1:0000:0${slot}:00.0` });
+const gpu = { pool: 'l4', address: null };
+
+test('device blocks change only the devices of their own pools', () => {
+  const devices = [tie(2), gpu, { pool: 'by-hand', address: null }, tie(3), { ...gpu }];
+  const [nvme, l4] = deviceBlocks(devices, { device: [{ name: 'nvme' }, { name: 'l4' }] });
+  const changed = (...device) =>
+    opsFor({ device }, true, { device: [nvme, l4] }, { devices })[0]?.skein_devices;
+  const removed = (...indexes) => indexes.map((at) => ['remove', at, {}]);
+  assert.equal(changed(l4, nvme, { name: 'by-hand' }), undefined);
+  assert.deepEqual(changed(), removed(4, 3, 1, 0));
+  assert.deepEqual(changed(nvme, { name: 'l4' }), removed(4));
+  assert.deepEqual(changed(nvme, { name: 'l4', count: 5 }), [['add', -1, { pool: 'l4', count: 3 }]]);
+  assert.deepEqual(changed({ ...nvme, addresses: ['n1:03:00.0', tie(4).address] }, l4), [
+    ...removed(0),
+    ['add', -1, tie(4)],
+  ]);
+  assert.throws(() => changed({ ...nvme, count: 1 }), /count = 1, so it needs that many addresses/);
+  assert.throws(() => changed({ name: 'l4', count: 0 }), /remove its block/);
+});
+
+test('a state without devices plans no change, and an earlier release is sent nothing about them', async () => {
+  // A cluster that does not know a field answers with the status 1.
+  const sessionWith = (row, unknown) => ({
+    caller: {},
+    managed: new Set(),
+    request: async (_method, _path, { fields }) => ({
+      data: [fields.map((name) => (unknown.includes(name) ? [1, null] : [0, row[name] ?? []]))],
+    }),
+  });
+  const row = { uuid: 'u', name: 'vm', devices: [gpu], device_pools: { l4: 1 } };
+  for (const unknown of [[], ['devices', 'device_pools']])
+    for (const [resource, key] of [
+      [instance, 'device'],
+      [project, 'device_pools'],
+    ]) {
+      const config = complete(resource.attributes, { id: 'u', name: 'vm' });
+      const { state, memo } = await refresh(sessionWith(row, unknown), resource, { state: config, memo: {} });
+      const { planned } = planChange(resource, { state, memo }, config, () => undefined);
+      assert.deepEqual(planned[key], state[key]);
+    }
+  assert.ok(!('skein_devices' in creation(vm())));
+  assert.ok(!('skein_devices' in opsFor({ description: 'new' })[0]));
 });

@@ -15,6 +15,7 @@ type Project = Named & {
   readonly networks: readonly string[];
   readonly grants?: Values;
   readonly pools?: Values | null;
+  readonly device_pools?: Values | null;
 };
 type Row = Named & { quota: Quota; usage: Quota; grants: readonly { member: string; role: string }[] };
 
@@ -42,6 +43,10 @@ const settings: Attributes = {
     'The storage pools that it is granted, each with its quota in MiB or `none`. If it is set, all other grants of pools are revoked.',
     { chosen: true },
   ),
+  device_pools: map(
+    'The device pools that it is granted, each with a number of devices or `none`. If it is set, all other grants of device pools are revoked.',
+    { chosen: true },
+  ),
   backup_schedules: integer('How many backup schedules it may have.', { chosen: true }),
   backup_runs_per_day: integer('How often one of its schedules may run in a day.', { chosen: true }),
   backup_min_keep: integer("How many of an instance's newest backups it can never prune.", { chosen: true }),
@@ -53,22 +58,29 @@ const settings: Attributes = {
 const backupLimits = (project: Values): Values =>
   Object.fromEntries(backup_limit_names.map((key) => [key, project[`backup_${key}`] ?? undefined]));
 
-function poolLimit(text: unknown, pool: string): number | null {
-  if (text === 'none') return null;
-  if (/^\d+$/.test(String(text))) return Number(text);
-  throw new Error(`the quota of pool ${pool} is ${text}: expected a number of MiB, or "none"`);
-}
+const quota_units = { pools: 'MiB', device_pools: 'devices' };
 
-/** Only what differs is sent, because grants of pools need feature level 6. */
-function poolChanges(present: Values, { pools: wanted }: Project): Values {
+/** Only what differs is sent, because grants of storage pools need feature level 6, and of device pools 7. */
+function poolChanges(kind: keyof typeof quota_units, project: Values, { [kind]: wanted }: Project): Values {
   if (!wanted) return {};
+  function poolLimit(text: unknown, pool: string): number | null {
+    if (text === 'none') return null;
+    if (/^\d+$/.test(String(text))) return Number(text);
+    throw new Error(
+      `the quota of pool ${pool} is ${text}: expected a number of ${quota_units[kind]}, or "none"`,
+    );
+  }
+  const present = (project[kind] ?? {}) as Values;
   const changed = Object.entries(wanted).filter(([pool, limit]) => limit !== present[pool]);
-  const revoke_pools = missingFrom(Object.keys(wanted), Object.keys(present));
+  const revoked = missingFrom(Object.keys(wanted), Object.keys(present));
   return {
-    ...(changed.length > 0 && { pools: mapValues(Object.fromEntries(changed), poolLimit) }),
-    ...(revoke_pools.length > 0 && { revoke_pools }),
+    ...(changed.length > 0 && { [kind]: mapValues(Object.fromEntries(changed), poolLimit) }),
+    ...(revoked.length > 0 && { [`revoke_${kind}`]: revoked }),
   };
 }
+
+const quotaTexts = (grants: unknown): Values =>
+  mapValues((grants ?? {}) as Values, (limit) => String(limit ?? 'none'));
 
 function store(OP_ID: string, wanted: Project, present: Values = {}): OpInput {
   const { name, description, networks, node_groups, backup_targets } = wanted;
@@ -83,7 +95,8 @@ function store(OP_ID: string, wanted: Project, present: Values = {}): OpInput {
     networks,
     groups: node_groups,
     backup_targets,
-    ...poolChanges((present['pools'] ?? {}) as Values, wanted),
+    ...poolChanges('pools', present, wanted),
+    ...poolChanges('device_pools', present, wanted),
     ...(!isEmpty(backup_limits) && { backup_limits }),
   };
 }
@@ -121,10 +134,15 @@ function checkable({ pending, managed }: Session, wanted: Project): Project {
     exists(`skein_realm/${member.split(':')[1]}`),
   );
   const networks = wanted.networks.filter((name) => exists(`skein_network/${name}`));
-  const pools =
-    wanted.pools &&
-    Object.fromEntries(Object.entries(wanted.pools).filter(([name]) => exists(`skein_storage_pool/${name}`)));
-  return { ...wanted, networks, ...(pools && { pools }), grants: Object.fromEntries(grants) };
+  const existing = (type: string, pools: Values | null = null): Values | null =>
+    pools && Object.fromEntries(Object.entries(pools).filter(([name]) => exists(`${type}/${name}`)));
+  return {
+    ...wanted,
+    networks,
+    pools: existing('skein_storage_pool', wanted.pools),
+    device_pools: existing('skein_device_pool', wanted.device_pools),
+    grants: Object.fromEntries(grants),
+  };
 }
 
 export const project: Resource<Project> = {
@@ -155,6 +173,7 @@ export const project: Resource<Project> = {
       'backup_targets',
       'backup_limits',
       'pools',
+      'device_pools',
       'grants',
     ];
     const row = await queryRow<Row>(session, 'project', fields, key);
@@ -172,7 +191,8 @@ export const project: Resource<Project> = {
       ),
       id: String(row['uuid']),
       node_groups: row['groups'],
-      pools: mapValues((row['pools'] ?? {}) as Values, (limit) => String(limit ?? 'none')),
+      pools: quotaTexts(row['pools']),
+      device_pools: quotaTexts(row['device_pools']),
       usage: mapValues(row.usage, String),
       grants: Object.fromEntries(row.grants.map(({ member, role }) => [member, role])),
     };

@@ -2,6 +2,7 @@
 
 import { type Attributes, mapValues, text } from '../model/attributes.ts';
 import { backup_schedule } from './backup-schedule.ts';
+import { device_pool } from './device-pool.ts';
 import { image } from './image.ts';
 import { instance } from './instance/instance.ts';
 import { network } from './network.ts';
@@ -24,6 +25,7 @@ export const resources: readonly Resource[] = [
   project,
   realm,
   storage_pool,
+  device_pool,
 ];
 
 function asOutputs(attributes: Attributes): Attributes {

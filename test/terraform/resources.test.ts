@@ -1,11 +1,12 @@
-/** OpenTofu manages images, networks, security groups, port forwards, backup schedules and tokens. */
+/** OpenTofu manages images, networks, security groups, port forwards, backup schedules, tokens and pools. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { addToken, createWorkspace } from '../../terraform/testing/workspace.ts';
-import { cliOk, rows, withLab } from '../cluster/support.ts';
-import { assertFields, assertNoChanges, converge, declare, imageFile, skein } from './support.ts';
+import { cliOk, onClient, rows, waitForJob, withLab } from '../cluster/support.ts';
+import { addFakeDevices } from '../cluster/support-devices.ts';
+import { assertFields, assertNoChanges, converge, declare, imageFile, importsOf, skein } from './support.ts';
 
 test('each resource is created, imported, read as a data source, changed and destroyed', async (t) => {
   const lab = await withLab(t, { namespaces: false, nodes: 1 });
@@ -364,4 +365,106 @@ test('a pool is created and granted, and a disk moves into it and out again with
   assert.match(await converge(workspace), /0 added, 1 changed, 0 destroyed/);
   assert.equal(readFileSync(await path(), 'latin1').slice(0, 8), 'precious');
   assert.match(await workspace.tofu('destroy', '-auto-approve'), /3 destroyed/);
+});
+
+test('device pools are created and granted, and instances get and lose their devices', async (t) => {
+  const lab = await withLab(t, { nodes: 1 });
+  if (!lab.master_ip) return t.skip('needs network namespaces');
+  await addFakeDevices(lab, 'n1');
+  const [admin, other] = [await createWorkspace(lab), await createWorkspace(lab)];
+  await skein(lab, 'cluster modify --require-authentication yes');
+  const [l4, nvme] = [`\${skein_device_pool.it.name}`, `\${skein_device_pool.nvme.id}`];
+  const [gpu1, gpu2, gpu3] = ['n1:0000:41:00.0', 'n1:0000:42:00.0', 'n1:0000:43:00.0'];
+  const [disk1, disk2] = ['n1:0000:02:00.0', 'n1:0000:03:00.0'];
+  const nvme_block = `resource "skein_device_pool" "nvme" {\n name = "nvme"\n devices = ["${disk1}", "${disk2}"]\n}\n`;
+  const vm = { name: 'vm', project: `\${skein_project.it.name}`, memory_mib: 64 };
+  const all = {
+    device_pool: { name: 'l4', devices: ['n1:41:00.0', gpu2] },
+    project: { name: 'team', device_pools: { [l4]: 2, [nvme]: 'none' } },
+    instance: { ...vm, device: [{ name: l4 }, { name: nvme, addresses: [disk2] }] },
+  };
+  const gpu = { pool: 'l4', address: null };
+  declare(admin, { device_pool: { name: 'l4', devices: ['n1:0000:51:00.0'] } });
+  await assert.rejects(admin.tofu('plan'), /shares its IOMMU group/);
+  declare(admin, all);
+  admin.write(nvme_block);
+  assert.match(await converge(admin), /cannot be migrated live.*4 added/s);
+  await assertFields(lab, 'instance', 'vm', {
+    status: 'running',
+    devices: [gpu, { pool: 'nvme', address: disk2 }],
+  });
+  await assertFields(lab, 'project', 'team', { device_pools: { l4: 2, nvme: null } });
+
+  await t.test('an import changes nothing, and a data source counts the free devices', async () => {
+    declare(other, all);
+    other.write(`${nvme_block}${importsOf(all)}
+      import {\n to = skein_device_pool.nvme\n id = "nvme"\n}
+      data "skein_device_pool" "it" { name = "l4" }
+      output "seen" { value = "\${data.skein_device_pool.it.free} \${data.skein_device_pool.it.instances[0]}" }`);
+    assert.match(await other.tofu('plan'), /4 to import, 0 to add, 0 to change, 0 to destroy.*"1 vm"/s);
+  });
+
+  await t.test('a replaced instance gets the same tied device', async () => {
+    await admin.tofu('apply', '-auto-approve', '-replace=skein_instance.it');
+    await assertFields(lab, 'instance', 'vm', { devices: [gpu, { pool: 'nvme', address: disk2 }] });
+  });
+
+  await t.test("a project's token gets devices within the quota", async () => {
+    const team = await createWorkspace(lab);
+    const added = await lab
+      .node('n1')
+      .call('api-token.add', { name: 'team', project: 'team', role: 'operator' });
+    team.env.SKEIN_API_TOKEN = added.token;
+    const own = (count: number) => ({
+      instance: { name: 'own', memory_mib: 64, device: [{ name: 'l4', count }] },
+    });
+    await skein(lab, 'project modify --device-pools l4=1 team');
+    declare(team, own(1));
+    await assert.rejects(team.tofu('plan'), /quota/);
+    await skein(lab, 'project modify --device-pools l4=2 team');
+    await converge(team);
+    await assertFields(lab, 'project', 'team', { device_usage: { l4: 2, nvme: 1 } });
+    await team.tofu('destroy', '-auto-approve');
+    await skein(lab, 'token remove team');
+  });
+
+  await t.test('a pool, its grant and the devices of an instance change in place', async () => {
+    declare(admin, {
+      device_pool: { name: 'l4', devices: [gpu1, gpu2, gpu3] },
+      project: { name: 'team', device_pools: { [l4]: 3 } },
+      instance: { ...vm, device: [{ name: l4, count: 3 }] },
+    });
+    assert.match(await converge(admin), /at the next start.*0 added, 3 changed, 0 destroyed/s);
+    await assertFields(lab, 'instance', 'vm', { devices: [gpu, gpu, gpu] });
+    await assertFields(lab, 'project', 'team', { device_pools: { l4: 3 } });
+  });
+
+  await t.test('a device that was added by hand stays', async () => {
+    await skein(lab, 'project modify --device-pools nvme team');
+    await skein(lab, 'instance modify --device add:pool=nvme vm');
+    await skein(lab, 'project modify --revoke-device-pools nvme team');
+    await assertNoChanges(admin);
+    await skein(lab, 'instance modify --device nvme:remove vm');
+  });
+
+  await t.test('the plan shows what the routes of the remote API have changed', async () => {
+    async function request(method: string, path: string, body: object = {}): Promise<void> {
+      const job = await onClient(lab, [
+        ...['curl', '-sS', '--noproxy', '*', '--cacert', admin.env.SKEIN_CA_FILE, '-X', method],
+        ...['-H', `authorization: Bearer ${admin.env.SKEIN_API_TOKEN}`, '--json', JSON.stringify(body)],
+        `https://${lab.node('n1').address}:5080/skein/v1/device-pools${path}`,
+      ]);
+      assert.match(job, /^\d+\s*$/);
+      assert.equal((await waitForJob(lab, 'n1', Number(job))).status, 'success');
+    }
+    // The guest still runs with the device that it was tied to.
+    await skein(lab, 'instance reboot vm');
+    await request('DELETE', '/nvme');
+    await request('POST', '', { name: 'nvme', devices: [disk1, disk2] });
+    await request('PUT', '/nvme', { remove_devices: [disk1] });
+    await assert.rejects(assertNoChanges(admin), /\+ "n1:0000:02:00.0".*0 to add, 1 to change/s);
+  });
+
+  assert.match(await admin.tofu('destroy', '-auto-approve'), /4 destroyed/);
+  assert.deepEqual(await rows(lab, 'n1', 'device_pool'), []);
 });

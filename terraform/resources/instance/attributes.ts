@@ -11,6 +11,7 @@ import {
   text,
   type Values,
 } from '../../model/attributes.ts';
+import { normalDevice } from '../device-pool.ts';
 import { owner } from '../ownership.ts';
 import { type Filter, filter_attributes } from './filters.ts';
 
@@ -19,6 +20,15 @@ export type Disk = Device & Readonly<{ size_mib: number; pool?: string | null | 
 export type Nic = Device &
   Filter &
   Readonly<Record<'network' | 'ip' | 'mac' | 'mode' | 'link' | 'vlan', string | null | undefined>>;
+
+/** A `device` block: the PCI or USB devices that an instance has of one pool. */
+export type PoolUse = Readonly<{
+  name: string;
+  count: number;
+  addresses?: readonly string[] | null | undefined;
+}>;
+/** A PCI or USB device as the cluster reports it. */
+export type PassedDevice = Readonly<{ pool: string; address: string | null }>;
 
 /** A disk or NIC as it exists in the cluster. */
 export interface Slot {
@@ -51,6 +61,7 @@ export type Instance = Readonly<{
   disk: readonly Disk[];
   delete_disks: readonly string[];
   nic: readonly Nic[];
+  device: readonly PoolUse[];
   cloud_init?: boolean;
   ssh_keys: readonly string[];
   user_data: string | null;
@@ -63,6 +74,8 @@ export type Instance = Readonly<{
   os_parameters?: Values;
   /** The remaining values are not attributes. Only an instance that was read from the cluster has them. */
   slots: Readonly<Record<'disk' | 'nic', readonly Slot[]>>;
+  /** Null if the cluster has an earlier release. */
+  devices?: readonly PassedDevice[] | null;
   node: string;
   is_stopped_by_drain: boolean;
   /** The tags that an administrator has added, and that the token cannot remove. */
@@ -138,6 +151,18 @@ export const attributes: Attributes = {
     ...filter_attributes,
   }),
   addresses: list('The IP addresses of all NICs.', { output: true, follows: 'nic' }),
+  device: blocks(
+    'Its PCI or USB devices from one pool. A change takes effect at the next start. Devices of a pool that has never had a block stay.',
+    {
+      name: text('The name of the device pool.', { required: true }),
+      count: integer('The number of devices.', { default: 1 }),
+      addresses: set('The devices of a tied pool, each as `NODE:ADDRESS`. There must be `count` of them.', {
+        chosen: true,
+        follows: 'count',
+        normalize: normalDevice,
+      }),
+    },
+  ),
   cloud_init: flag(
     'Whether it has a cloud-init volume. A new instance gets one with `image` or any of the next three.',
     { chosen: true },

@@ -53,6 +53,11 @@ function withoutPending(session: Session, wanted: Instance, present?: Instance):
     disk: wanted.disk.map((disk) => (awaitsPool(session, disk) ? { ...disk, pool: undefined } : disk)),
     iso: existing(wanted.iso),
     second_iso: existing(wanted.second_iso),
+    device: wanted.device.flatMap((block) =>
+      pending.has(`skein_device_pool/${block.name}`)
+        ? (present?.device.filter(({ name }) => name === block.name) ?? [])
+        : block,
+    ),
     nic: awaits_network ? (present?.nic ?? []) : wanted.nic.map((nic) => withoutNewGroups(session, nic)),
   };
 }
@@ -71,8 +76,9 @@ async function checkSuccessor(context: Context, wanted: Instance): Promise<void>
   if (!pattern) return context.warn(`the replacement of ${wanted.name} cannot be checked with this token`);
   const name = pattern.replace('*', 'replacement-check');
   const nic = wanted.nic.map((each) => ({ ...each, ip: each.network ? 'pool' : each.ip, mac: null }));
+  const device = wanted.device.map((each) => ({ ...each, addresses: null }));
   const { failure, warnings } = await dryRun(context, [
-    creation({ ...wanted, name, nic, tags: [], placement_rules: [] }),
+    creation({ ...wanted, name, nic, device, tags: [], placement_rules: [] }),
   ]);
   for (const warning of warnings) context.warn(warning.replaceAll(name, wanted.name));
   if (failure === null || lacksNics(wanted, failure)) return;

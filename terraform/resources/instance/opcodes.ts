@@ -17,6 +17,7 @@ import { projectParam } from '../ownership.ts';
 import { tagChanges } from '../resource.ts';
 import { drain_tag, type Instance, isRuleTag, rule_prefix } from './attributes.ts';
 import { diskChanges, diskMoves, newDisk, newNic, nicChanges } from './devices.ts';
+import { deviceChanges, deviceRequests } from './passed-devices.ts';
 
 const ruleTags = ({ placement_rules }: Instance): string[] =>
   placement_rules.map((rule) => rule_prefix + rule);
@@ -80,6 +81,10 @@ export function creation(wanted: Instance): OpInput {
     disk_template: wanted.disk_template ?? (disk.length === 0 ? 'diskless' : null),
     disks: disk.map(newDisk),
     nics: wanted.nic.map(newNic),
+    // An earlier release would refuse even an empty list.
+    ...(wanted.device.length > 0 && {
+      skein_devices: wanted.device.flatMap((block) => deviceRequests(block)),
+    }),
     hypervisor: wanted.hypervisor,
     group_name: wanted.node_group,
     tags: tagsOf(wanted),
@@ -105,9 +110,11 @@ export function changes(present: Instance, wanted: Instance): OpInput[] {
   });
   const { changes: disks, growth } = diskChanges(present, wanted);
   const nics = nicChanges(present, wanted);
+  const skein_devices = deviceChanges(present, wanted);
   const settings = {
     ...changedParameters(present, wanted),
     ...(disks.length + nics.length > 0 && { disks, nics, hotplug_if_possible: true }),
+    ...(skein_devices.length > 0 && { skein_devices }),
     ...(differs('description') && { skein_description: wanted.description }),
     ...(differs('os') && { os_name: wanted.os }),
   };

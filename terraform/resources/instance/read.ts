@@ -15,8 +15,16 @@ import { ownProject, type Session } from '../../cluster/session.ts';
 import { mapValues, type Values } from '../../model/attributes.ts';
 import { missingFrom } from '../../model/compare.ts';
 import type { Named } from '../resource.ts';
-import { drain_tag, type Instance, isRuleTag, rule_prefix, type Slot } from './attributes.ts';
+import {
+  drain_tag,
+  type Instance,
+  isRuleTag,
+  type PassedDevice,
+  rule_prefix,
+  type Slot,
+} from './attributes.ts';
 import { readFilter } from './filters.ts';
+import { deviceBlocks } from './passed-devices.ts';
 
 const texts = ['uuid', 'name', 'description', 'os', 'admin_state', 'disk_template', 'hypervisor'] as const;
 const place = [
@@ -27,6 +35,7 @@ const place = [
   'site_role',
   'reserved_tags',
   'disk.pools',
+  'devices',
 ] as const;
 /** The node has to fetch these from the leader. */
 const live = ['status', 'guest_addresses'] as const;
@@ -75,6 +84,7 @@ function devicesOf(row: Row, state?: Values): Values {
       size_mib: row['disk.sizes'][at],
       pool: (row['disk.pools'] as unknown[] | null)?.[at],
     })),
+    device: deviceBlocks((row.devices ?? []) as readonly PassedDevice[], state),
     nic: slots.nic.map(({ name }, at) => ({
       ...mapValues(row.custom_nicparams[at] as Params, (value) => String(value) || null),
       ...readFilter(row.custom_nicparams[at] as Params),
