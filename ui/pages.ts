@@ -83,6 +83,14 @@ export const pages: readonly PageEntry[] = [
     load: () => import('./storage/storage-page.tsx').then((m) => m.StoragePage),
   },
   {
+    path: '/devices',
+    title: 'Devices',
+    rights: read_all,
+    nav: 'device',
+    group: 'Infrastructure',
+    load: () => import('./devices/devices-page.tsx').then((m) => m.DevicesPage),
+  },
+  {
     path: '/networks',
     title: 'Networks',
     rights: ['network:read'],

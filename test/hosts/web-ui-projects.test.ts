@@ -6,6 +6,7 @@ import { after, afterEach, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { labWeb } from '../../cli/lab/web.ts';
 import { suiteLab } from '../cluster/support.ts';
+import { addFakeDevices } from '../cluster/support-devices.ts';
 import { assertFields, imageFile, skein } from '../terraform/support.ts';
 import {
   axeFindings,
@@ -230,5 +231,70 @@ describe('projects in the web interface', { skip: no_browser }, () => {
     await press('Create', 'Done');
     await sees('Operator in bank');
     await checkPage('operator-tokens');
+  });
+
+  test('an administrator adds and grants device pools, and a member uses only a granted one', async (t) => {
+    if (!theLab().master_ip) return t.skip('needs network namespaces');
+    await addFakeDevices(theLab(), 'n1');
+    await run('device pool add nvme n1:0000:02:00.0 n1:0000:03:00.0');
+    await visitAs('alice');
+    await open('devices');
+    await sees('It shares its IOMMU group with 0000:52:00.0');
+    await press('Add a pool');
+    await fill({ Name: 'l4' });
+    assert.equal(await page.getByRole('checkbox').count(), 3);
+    for (const slot of ['41', '42']) await page.getByLabel(`n1:0000:${slot}:00.0`).check();
+    await checkPage('device-pool-form');
+    await confirm(page, 'Add');
+    await page.getByRole('row', { name: 'n1:0000:42:00.0' }).getByText('l4', { exact: true }).waitFor();
+    await press('Edit l4');
+    await page.getByLabel('n1:0000:41:00.0').uncheck();
+    await page.getByLabel('n1:0000:43:00.0').check();
+    await confirm(page, 'Save');
+    assert.match(await run('device pool list -o devices l4'), /^n1:0000:42:00.0,n1:0000:43:00.0$/m);
+    await open('projects/shop');
+    await press('Edit');
+    await field('l4').check();
+    await fill({ 'Devices of l4': '2' });
+    await checkPage('device-grant');
+    await confirm(page, 'Save');
+
+    await visitAs('bob');
+    await open('create?project=shop');
+    await field('Storage').selectOption('file');
+    await field('Device pool').selectOption('l4');
+    assert.equal(await field('Device pool').getByRole('option').count(), 2);
+    await fill({ Name: 'ml1', Memory: '0.125', Disk: '0.0625' });
+    // KVM could not start a guest with an imitated device.
+    await field('Start the instance').uncheck();
+    await checkPage('device-create');
+    await submit('Create instance', 'Create');
+    await open('instances/ml1/hardware');
+    await press('Add device');
+    await page.getByRole('dialog').getByText('the instance cannot be migrated live').waitFor();
+    assert.deepEqual(await field('Device pool').getByRole('option').allInnerTexts(), ['l4']);
+    await checkPage('device-add');
+    await confirm(page, 'Add device');
+    await open('projects/shop');
+    await page.getByRole('img', { name: /^Devices of l4: 100/ }).waitFor();
+    await open('instances/ml1/hardware');
+    await submit('Remove device 1', 'Remove');
+    await assertFields(theLab(), 'instance', 'ml1', { devices: [{ pool: 'l4', address: null }] });
+
+    await run('project modify --device-pools nvme shop');
+    await visitAs('alice');
+    await open('instances/ml1/hardware');
+    await press('Add device');
+    await field('Device pool').selectOption('nvme');
+    await field('Device').selectOption('n1:0000:03:00.0');
+    await confirm(page, 'Add device');
+    await sees('Tied to n1:0000:03:00.0');
+    await open('devices');
+    await checkPage('devices');
+    await fill({ 'Search devices': 'n1 ml1' });
+    assert.deepEqual(await page.getByRole('cell', { name: /^n1:/ }).allInnerTexts(), ['n1:0000:03:00.0']);
+    await run('instance remove --force ml1');
+    await submit('Remove l4', 'Remove');
+    await assertFields(theLab(), 'project', 'shop', { device_pools: { nvme: null } });
   });
 });

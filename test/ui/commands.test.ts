@@ -73,6 +73,7 @@ const actions: readonly Action[] = [
   cloneAction('web1', 'web3', '', true),
   cloneAction('web1', 'web3', 'before', false),
   createAction(form),
+  createAction({ ...form, device: { pool: 'l4', count: 2 } }),
   createAction({
     ...form,
     ssh_keys: [`ssh-ed25519 AAAAC3 ${awkward}`, 'ssh-rsa AAAAB3=='],

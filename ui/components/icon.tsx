@@ -7,6 +7,7 @@ const paths = {
   project: 'M3 5h6l2 3h10v11H3z',
   node: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01',
   storage: 'M5 6a7 3 0 1 0 14 0A7 3 0 1 0 5 6v12a7 3 0 0 0 14 0V6M5 12a7 3 0 0 0 14 0',
+  device: 'M3 4v16M3 7h18v9H3M8 16v3h8v-3M14 11.5a2 2 0 1 0 4 0 2 2 0 1 0-4 0',
   network: 'M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4',
   shield: 'M12 3l8 3v6c0 4-3 7.5-8 9-5-1.5-8-5-8-9V6z',
   image: `${circle}M10 12a2 2 0 1 0 4 0 2 2 0 1 0-4 0`,

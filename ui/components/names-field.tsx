@@ -7,7 +7,7 @@ interface Props {
   readonly label: string;
   /** The chosen names, sorted. */
   readonly value: Signal<readonly string[]>;
-  readonly offered: Omit<Resource<readonly { readonly name: string }[]>, 'reload'>;
+  readonly offered: Omit<Resource<readonly { readonly name: string; readonly about?: string }[]>, 'reload'>;
   readonly hint: string;
 }
 
@@ -21,6 +21,7 @@ export function NamesField({ label, value, offered: { data, error }, hint }: Pro
   function choose(name: string, is_chosen: boolean): void {
     value.value = names.filter((each) => (each === name ? is_chosen : value.value.includes(each)));
   }
+  const abouts = new Map(data?.map(({ name, about }) => [name, about]));
   const note = data?.length === 0 ? 'There are none yet.' : hint;
   return (
     <fieldset class="names-field">
@@ -34,6 +35,7 @@ export function NamesField({ label, value, offered: { data, error }, hint }: Pro
               onChange={(event) => choose(name, event.currentTarget.checked)}
             />
             {name}
+            {abouts.get(name) && <span class="muted">{abouts.get(name)}</span>}
           </label>
         ))}
       </div>

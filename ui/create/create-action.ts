@@ -5,6 +5,7 @@ import { windows_hvparams } from '../../src/config/hypervisors/windows-guest.ts'
 import { catalogName, isReleaseName } from '../../src/config/images/named-images.ts';
 import { cloud_init_params, os_image_param, os_iso_param } from '../../src/config/instances/os-parameters.ts';
 import { type Action, keyValues, positional, sizeArgument } from '../actions/action.ts';
+import type { DeviceRequest } from '../devices/actions.ts';
 import { user_data_option } from '../instances/settings/cloud-init.ts';
 import type { MachineParams } from '../instances/settings/machine.ts';
 import { type FilterSettings, nicParams } from '../instances/settings/nic-settings.ts';
@@ -31,6 +32,7 @@ export interface NewInstance {
   readonly network: string | null;
   readonly ip?: string;
   readonly filter?: FilterSettings;
+  readonly device?: DeviceRequest;
   readonly ssh_keys: readonly string[];
   readonly dns?: string;
   readonly user_data?: string;
@@ -101,7 +103,8 @@ function nodePart({ node, secondary }: NewInstance): Part {
 }
 
 export function createAction(form: NewInstance): Action {
-  const { name, project, vcpus, memory_mib, disk_mib, template, pool, description, tags, start } = form;
+  const { name, project, vcpus, memory_mib, disk_mib, template, pool, device, description, tags, start } =
+    form;
   const nothing: Part = [[], {}];
   const parts: readonly Part[] = [
     project ? [['--project', project], { project }] : nothing,
@@ -119,6 +122,7 @@ export function createAction(form: NewInstance): Action {
     ],
     machinePart(form),
     networkPart(form),
+    device ? [['--device', keyValues({ ...device })], { skein_devices: [device] }] : nothing,
     nodePart(form),
     description ? [['--description', description], { skein_description: description }] : nothing,
     tags.length > 0 ? [['--tags', tags.join(',')], { tags }] : nothing,

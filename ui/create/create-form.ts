@@ -41,6 +41,8 @@ export const newForm = (kind: SourceKind, source: string, choices: InstanceChoic
   network: signal(choices.defaults?.network ?? ''),
   ip: signal(''),
   filter: newFilterForm(),
+  device_pool: signal(''),
+  device_count: signal('1'),
   cloud_init: newCloudInitForm(),
   machine: newMachineForm(machineOf(choices.boot)),
   tags: signal(''),
@@ -76,7 +78,9 @@ export function readDraft(props: SectionProps): NewInstance | null {
   const vcpus = parseCount(form.vcpus.value);
   const memory_mib = parseSize(form.memory.value);
   const disk_mib = hasDisks(template) ? parseSize(form.disk.value) : 0;
-  if (vcpus === null || memory_mib === null || disk_mib === null) return null;
+  const pool = form.device_pool.value;
+  const count = pool ? parseCount(form.device_count.value) : 0;
+  if (vcpus === null || memory_mib === null || disk_mib === null || count === null) return null;
   return {
     name,
     project,
@@ -93,6 +97,7 @@ export function readDraft(props: SectionProps): NewInstance | null {
     network: form.network.value === no_network ? null : form.network.value,
     ip: parseWords(form.ip.value).join('+'),
     filter: readFilter(form.filter),
+    ...(pool && { device: { pool, count } }),
     ssh_keys: sshKeysOf(cloud_init.ssh_keys.value),
     dns: parseWords(cloud_init.dns.value).join(),
     user_data: userDataOf(cloud_init.user_data.value, cloud_init.password.value),

@@ -6,6 +6,7 @@ import type { Action } from '../actions/action.ts';
 import { ActionChoice } from '../actions/action-choice.tsx';
 import { overQuota } from '../actions/refusal.ts';
 import { SizeField } from '../components/fields.tsx';
+import { useDevicePoolNames } from '../devices/data.ts';
 import { type Choice, networkOptions, templateOptions, useNodeOptions } from '../instances/choices.ts';
 import { CountField } from '../instances/number-fields.tsx';
 import { AddressField } from '../instances/settings/nic-dialog.tsx';
@@ -43,6 +44,7 @@ function Placement(props: SectionProps) {
   const { form, choices, project } = props;
   const nodes = useNodeOptions();
   const pools = usePoolNames(project);
+  const device_pools = useDevicePoolNames(project);
   const instance = readDraft(props);
   // The other choices are left to the cluster, so that each option is marked only with its own obstacle.
   const actionWith = (changes: Partial<NewInstance>): Action | null =>
@@ -99,6 +101,19 @@ function Placement(props: SectionProps) {
         />
         {form.network.value !== no_network && <AddressField value={form.ip} network={form.network.value} />}
       </div>
+      {(device_pools.length > 0 || form.device_pool.value) && (
+        <div class="field-row">
+          <ChoiceField
+            label="Device pool"
+            value={form.device_pool}
+            options={[['', 'No PCI or USB device'], ...device_pools.map((name): Choice => [name, name])]}
+            actionFor={(pool) => (pool ? actionWith({ ...anywhere, device: { pool } }) : null)}
+          />
+          {form.device_pool.value && (
+            <CountField label="Devices" value={form.device_count} param="skein_devices" />
+          )}
+        </div>
+      )}
     </>
   );
 }

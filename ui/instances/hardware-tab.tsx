@@ -7,6 +7,7 @@ import { openDialog } from '../components/dialog.tsx';
 import { Card, type Fact, Facts, Grid } from '../components/page.tsx';
 import { Empty } from '../components/states.tsx';
 import { Table } from '../components/table.tsx';
+import { DevicesCard } from '../devices/devices-card.tsx';
 import { mib, unknown_value } from '../format.ts';
 import { usePoolNames } from '../storage/pool-field.tsx';
 import { ConvertDialog } from './convert-dialog.tsx';
@@ -222,6 +223,7 @@ export function HardwareTab({ instance }: { readonly instance: Instance }) {
       </Grid>
       <Disks {...props} />
       <Nics {...props} />
+      <DevicesCard {...props} />
       {(instance.hypervisor === 'kvm' || usesCloudInit(instance.osparams)) && <CloudInitCard {...props} />}
     </>
   );

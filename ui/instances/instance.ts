@@ -90,6 +90,8 @@ export interface Instance extends InstanceRow {
   /** This field and the next include the settings that a NIC inherits from its network. */
   readonly 'nic.firewalls': readonly (readonly string[])[];
   readonly 'nic.source_checks': readonly boolean[];
+  /** Null if the node has an earlier release. Only a device to which the instance is tied has an address. */
+  readonly devices: readonly { readonly pool: string; readonly address: string | null }[] | null;
 }
 
 export const instance_fields = [
@@ -120,7 +122,7 @@ export const instance_fields = [
   ] as const),
   ...(['hvparams', 'custom_nicparams', 'nic.addresses', 'osparams_private'] as const),
   ...(['nic.uuids', 'nic.macs', 'nic.ips', 'nic.links', 'nic.modes', 'nic.networks.names'] as const),
-  ...(['nic.firewalls', 'nic.source_checks'] as const),
+  ...(['nic.firewalls', 'nic.source_checks', 'devices'] as const),
 ];
 
 export const isRunning = ({ status }: InstanceRow): boolean => ['running', 'ERROR_up'].includes(status);

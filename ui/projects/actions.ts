@@ -24,8 +24,12 @@ export interface ProjectSettings extends Readonly<Record<(typeof lists)[number],
   readonly quota: Quota;
   /** The quota of each granted pool in MiB, or null for no limit. */
   readonly pools?: Readonly<Record<string, number | null>> | null;
+  /** How many devices of each granted device pool it may have, or null for no limit. */
+  readonly device_pools?: Readonly<Record<string, number | null>> | null;
   readonly backup_limits?: BackupLimits | null;
 }
+
+export type GrantKind = 'pools' | 'device_pools';
 
 export const blank_project: ProjectSettings = {
   name: '',
@@ -43,9 +47,11 @@ function limitArgument(limit: number | undefined, is_size: boolean): string | nu
 
 /** Only the differences are sent, which keeps the other settings that somebody has changed meanwhile. */
 function differences(before: ProjectSettings, after: ProjectSettings): { options: string[]; params: object } {
-  const [general, pools] = [generalDifferences(before, after), poolDifferences(before, after)];
-  const options = [...general.options, ...pools.options];
-  const params = { ...general.params, ...pools.params };
+  const general = generalDifferences(before, after);
+  const pools = grantDifferences('pools', before, after);
+  const devices = grantDifferences('device_pools', before, after);
+  const options = [...general.options, ...pools.options, ...devices.options];
+  const params = { ...general.params, ...pools.params, ...devices.params };
   const backup_limits = changedBackupLimits(backupLimitsOf(before), backupLimitsOf(after));
   if (Object.keys(backup_limits).length === 0) return { options, params };
   return {
@@ -54,21 +60,20 @@ function differences(before: ProjectSettings, after: ProjectSettings): { options
   };
 }
 
-function poolDifferences(
+function grantDifferences(
+  key: GrantKind,
   before: ProjectSettings,
   after: ProjectSettings,
 ): { options: string[]; params: object } {
-  const pools = changesOf(before.pools ?? {}, after.pools ?? {});
-  const words = Object.entries(pools).map(
-    ([name, limit]) => `${name}=${limitArgument(limit ?? undefined, true)}`,
+  const changed = changesOf(before[key] ?? {}, after[key] ?? {});
+  const words = Object.entries(changed).map(
+    ([name, limit]) => `${name}=${limitArgument(limit ?? undefined, key === 'pools')}`,
   );
-  const revoke_pools = Object.keys(before.pools ?? {}).filter(
-    (name) => !Object.hasOwn(after.pools ?? {}, name),
-  );
-  const revoked = revoke_pools.length > 0 && { revoke_pools };
+  const gone = Object.keys(before[key] ?? {}).filter((name) => !Object.hasOwn(after[key] ?? {}, name));
+  const revoked = gone.length > 0 && { [`revoke_${key}`]: gone };
   return {
-    options: optionsOf({ ...(words.length > 0 && { pools: words }), ...revoked }),
-    params: { ...(words.length > 0 && { pools }), ...revoked },
+    options: optionsOf({ ...(words.length > 0 && { [key]: words }), ...revoked }),
+    params: { ...(words.length > 0 && { [key]: changed }), ...revoked },
   };
 }
 

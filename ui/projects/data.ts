@@ -15,6 +15,7 @@ export interface Project extends ProjectSettings {
   readonly uuid: string;
   readonly usage: Usage;
   readonly pool_usage: Readonly<Record<string, number>> | null;
+  readonly device_usage: Readonly<Record<string, number>> | null;
   readonly grants: readonly Grant[];
 }
 
@@ -26,6 +27,8 @@ const fields = [
   'usage',
   'pools',
   'pool_usage',
+  'device_pools',
+  'device_usage',
   'networks',
   'groups',
   'backup_targets',

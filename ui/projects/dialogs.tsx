@@ -1,4 +1,5 @@
 import { type Signal, signal, useSignal } from '@preact/signals';
+import type { ComponentProps } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { type BackupLimits, backupLimitsOf } from '../../src/config/projects/backup-limits.ts';
 import type { Quota } from '../../src/config/projects/project-schemas.ts';
@@ -12,6 +13,7 @@ import { useTargets } from '../backups/data.ts';
 import { CheckField, SelectField, SizeField, TextField } from '../components/fields.tsx';
 import { NamesField } from '../components/names-field.tsx';
 import { Notice } from '../components/states.tsx';
+import { useDevicePools } from '../devices/data.ts';
 import { useChoices } from '../instances/choices.ts';
 import type { InstanceRow } from '../instances/instance.ts';
 import { useAllowsAnonymous } from '../settings/anonymous-notice.tsx';
@@ -21,6 +23,7 @@ import {
   assignInstance,
   blank_project,
   editProject,
+  type GrantKind,
   type ProjectSettings,
   quota_resources,
   requiringAuthentication,
@@ -62,27 +65,40 @@ function limitField(limit: Limit) {
   );
 }
 
-function usePoolGrants({ pools }: ProjectSettings) {
-  const granted = useSignal<readonly string[]>(Object.keys(pools ?? {}).sort());
+const grant_kinds = {
+  pools: {
+    label: 'Storage pools',
+    hint: 'It can always use the default pools. Choose one of those only to give it a quota.',
+    quota: 'Quota in',
+    is_size: true,
+  },
+  device_pools: {
+    label: 'Device pools',
+    hint: 'Its instances can get PCI and USB devices only from these.',
+    quota: 'Devices of',
+    is_size: false,
+  },
+};
+
+type Offered = ComponentProps<typeof NamesField>['offered'];
+
+function useGrants(project: ProjectSettings, kind: GrantKind, offered: Offered) {
+  const [before, { label, hint, quota, is_size }] = [project[kind] ?? {}, grant_kinds[kind]];
+  const granted = useSignal<readonly string[]>(Object.keys(before).sort());
   const texts = useMemo(() => new Map<string, Signal<string>>(), []);
-  const choices = useChoices(null);
   const limits = granted.value.map((key): Limit => {
-    const limit = pools?.[key];
-    if (!texts.has(key)) texts.set(key, signal(typeof limit === 'number' ? sizeText(limit) : ''));
-    return { key, label: `Quota in ${key}`, is_size: true, text: texts.get(key)! };
+    const [limit, format] = [before[key], is_size ? sizeText : String];
+    if (!texts.has(key)) texts.set(key, signal(typeof limit === 'number' ? format(limit) : ''));
+    return { key, label: `${quota} ${key}`, is_size, text: texts.get(key)! };
   });
-  const fields = (choices.data?.pools || Object.keys(pools ?? {}).length > 0) && (
+  const fields = (offered.data ?? []).length + Object.keys(before).length > 0 && (
     <>
-      <NamesField
-        label="Storage pools"
-        value={granted}
-        offered={{ ...choices, data: choices.data?.pools }}
-        hint="It can always use the default pools. Choose one of those only to give it a quota."
-      />
+      <NamesField label={label} value={granted} offered={offered} hint={hint} />
       {limits.map(limitField)}
     </>
   );
-  return { limits, fields };
+  const wanted = Object.fromEntries(limits.map((limit) => [limit.key, readLimit(limit) ?? null]));
+  return { limits, fields, wanted };
 }
 
 const backup_limits = [
@@ -110,12 +126,15 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
   const [allows_anonymous, agrees] = [useAllowsAnonymous(), useSignal(false)];
   const limits = useMemo(() => newLimits(before.quota), []);
   const counts = useMemo(() => backupCounts(backupLimitsOf(before)), []);
-  const pools = usePoolGrants(before);
+  const choices = useChoices(null);
+  const pools = useGrants(before, 'pools', { ...choices, data: choices.data?.pools });
+  const devices = useGrants(before, 'device_pools', useDevicePools());
   const wanted: ProjectSettings = {
     name: name.value.trim(),
     description: description.value,
     quota: Object.fromEntries(limits.map((limit) => [limit.key, readLimit(limit)])),
-    pools: Object.fromEntries(pools.limits.map((limit) => [limit.key, readLimit(limit) ?? null])),
+    pools: pools.wanted,
+    device_pools: devices.wanted,
     networks: networks.value,
     groups: groups.value,
     backup_targets: targets.value,
@@ -125,7 +144,7 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
   const incomplete =
     !wanted.name ||
     action.jobs.length === 0 ||
-    [...limits, ...pools.limits].map(readLimit).includes(null) ||
+    [...limits, ...pools.limits, ...devices.limits].map(readLimit).includes(null) ||
     !areValid(counts);
   return (
     <ActionDialog
@@ -148,6 +167,7 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
       <div class="field-row">{limits.filter(({ is_size }) => !is_size).map(limitField)}</div>
       <div class="field-row">{limits.filter(({ is_size }) => is_size).map(limitField)}</div>
       {pools.fields}
+      {devices.fields}
       <NamesField
         label="Networks"
         value={networks}

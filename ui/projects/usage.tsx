@@ -33,11 +33,27 @@ const poolFacts = ({ pools, pool_usage }: Project): readonly Fact[] =>
     usageMeter(`Pool ${name}`, pool_usage?.[name] ?? 0, limit ?? undefined, mib),
   ]);
 
+/** An instance keeps its devices when the grant of their pool is revoked. */
+const deviceFacts = ({ device_pools, device_usage }: Project): readonly Fact[] => {
+  const limits = new Map(Object.entries(device_pools ?? {}));
+  const usage = new Map(Object.entries(device_usage ?? {}));
+  return [...new Set([...limits.keys(), ...usage.keys()])].map((name) => {
+    const [label, used] = [`Devices of ${name}`, usage.get(name) ?? 0];
+    return [
+      label,
+      limits.has(name)
+        ? usageMeter(label, used, limits.get(name) ?? undefined, String)
+        : `${used} (not granted)`,
+    ];
+  });
+};
+
 export const UsageFacts = ({ project }: { readonly project: Project }) => (
   <Facts
     items={[
       ...quota_resources.map((resource): Fact => [resource.label, usageOf(project, resource)]),
       ...poolFacts(project),
+      ...deviceFacts(project),
     ]}
   />
 );
