@@ -38,10 +38,11 @@ for (const [seed, nodes] of [
   });
 }
 
-test('guests get devices under load and faults, and the cluster converges', async () => {
-  const options = { seed: 104, nodes: 4, minutes: 1.5, protection_changes: false, devices: true, turn };
+test('guests get devices under faults, and a host with a tied guest can be reinstalled', async () => {
+  const options = { seed: 132, nodes: 4, minutes: 1.5, protection_changes: false, devices: true, turn };
   const { marks } = await runSeed(options);
   assert.ok(marks.count('guest got devices') >= 5, `${marks.count('guest got devices')} starts with devices`);
+  assert.ok(marks.count('reinstalled host took its place') > 0);
 });
 
 test('timers come in order of time, then of making; canceled ones not at all; promises settle in between', async () => {

@@ -8,6 +8,7 @@ import { switchedTo } from '../../../src/config/disks/switched.ts';
 import { contestedCopy, openChoice, soundNodeIn } from '../../../src/config/ha/good-replica.ts';
 import { nodesInSync } from '../../../src/config/ha/protected.ts';
 import { Knobs } from '../../kit/knobs.ts';
+import { hasDevicesFor } from '../oracles/device-supply.ts';
 import { total_memory_mib } from '../world.ts';
 import type { FaultScene } from './fault-scene.ts';
 
@@ -94,9 +95,9 @@ export class CopyFaults {
           contestedCopy(instance, (disk) => state.get('disks', disk)) ?? '',
         )?.name;
         // A replica cannot be replaced on a host that is gone for good. Marking that node offline gives it up
-        // too.
+        // too. That needs `force` if guests of that node cannot fail over.
         const is_gone = cluster.hosts.some((host) => host.name === other && host.lost);
-        const offline = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: other ?? '', offline: true };
+        const offline = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: other ?? '', offline: true, force: true };
         acts.perform({
           do: 'submit',
           request: `own-copy-${name}-${acts.now_ms}`,
@@ -110,7 +111,14 @@ export class CopyFaults {
       if (cluster.oracles.hostsRunning(uuid).size > 0 && switchedTo(state, instance) === null) continue;
       const undrain = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: sound.name, drained: false };
       const failover = { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: name, target_node: sound.name };
-      const ops = sound.drained ? [undrain, failover] : [failover];
+      // The guest cannot leave while it is tied to a device, or needs one that the other node lacks.
+      const skein_devices = (instance.devices ?? []).map(() => ['remove', -1]);
+      const detach = { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: name, skein_devices };
+      const ops = [
+        ...(sound.drained ? [undrain] : []),
+        ...(hasDevicesFor(cluster, state, sound, instance, true) ? [] : [detach]),
+        failover,
+      ];
       acts.perform({ do: 'submit', request: `sound-copy-${name}-${acts.now_ms}`, ops });
     }
   }

@@ -73,6 +73,16 @@ async function clearWay(by: SimHost, node: Node, attempt: number, now_ms: number
   }
 }
 
+/** Follows the advice of a refusal to take a device from an instance. */
+async function removeNamedDevice(cluster: SimCluster, by: SimHost, refusal: string): Promise<void> {
+  const instance_name = /--device INDEX:remove ([\w.-]+)/.exec(refusal)?.[1];
+  if (instance_name === undefined) return;
+  const op = { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name, skein_devices: [['remove', -1]] };
+  await submit(by, `untie-${instance_name}-${cluster.time.now_ms}`, op).catch((error: Error) =>
+    cluster.note('operator', `removing a device of ${instance_name}: ${error.message}`),
+  );
+}
+
 /**
  * Re-adds a reinstalled host with `node confirm-off`, `node add --readd` and `join`. A node that has been
  * removed meanwhile joins as a new one.
@@ -108,7 +118,9 @@ export async function readd(
       await host.agent.join(token);
       if (node !== undefined) cluster.marks.hit('reinstalled host took its place');
     } catch (error) {
-      cluster.note('operator', `re-adding ${host.name}: ${(error as Error).message}`);
+      const { message } = error as Error;
+      cluster.note('operator', `re-adding ${host.name}: ${message}`);
+      await removeNamedDevice(cluster, by, message);
     }
   }
 }

@@ -8,6 +8,7 @@
 import { because } from '../../errors/error-info.ts';
 import { forgetBackupsOn } from '../backups/lost-targets.ts';
 import { secondaryRefusal } from '../copies/secondary.ts';
+import { whyTied } from '../devices/pools.ts';
 import { endDoubts, promoteMirrors } from '../disks/apply-mirror.ts';
 import { carryDifference, protectsDifferences } from '../disks/comparisons.ts';
 import { nodesInSync } from '../ha/protected.ts';
@@ -81,6 +82,12 @@ function handToSecondary(draft: Draft, instance: Instance, former: Node, time: n
   const in_sync = nodesInSync(instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []));
   const secondary = draft.get('nodes', [...(in_sync ?? [])].find((uuid) => uuid !== former.uuid) ?? '');
   if (secondary === undefined || !isUsable(secondary) || instance.forthcoming) return;
+  const tie = whyTied(instance);
+  if (tie !== null)
+    refuse(
+      'in-use',
+      `instance ${instance.name} has a replica in sync on node ${secondary.name}, and must continue there, but ${tie}; run skein instance modify --device INDEX:remove ${instance.name}, and try again`,
+    );
   // An instance that should be running must be moved by a failover, which checks the node's memory and the
   // repair policy.
   if (instance.admin_state === 'up')
