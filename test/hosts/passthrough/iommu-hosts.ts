@@ -1,6 +1,7 @@
 /**
- * A cluster of two emulated hosts with an IOMMU, in which Debian's kernel passes emulated devices through with
- * real VFIO. A witness on this machine gives it a third vote, and takes the commands because it is faster.
+ * A cluster of two emulated hosts with an IOMMU, in which Debian's kernel passes emulated devices through
+ * with real VFIO. A witness on this machine gives it a third vote, and takes the commands because it is
+ * faster.
  */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -84,7 +84,7 @@ export class HostDevices {
     if (now[0].length + this.#bound.size > 0) this.#task.wake();
   }
 
-  /** Call it when a process has exited, so that the host's drivers do not keep a USB device that it has left. */
+  /** Call it when a process has exited, so that the host's drivers do not keep the USB device it left. */
   exited(): void {
     if (this.#bound.size > 0) this.#task.wake();
   }
