@@ -73,7 +73,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   package: { files: ['test/package/*.test.ts'], concurrency: 1, timeout_ms: 600_000 },
   hosts: {
     files: [
-      'test/{hosts,hosts/acceptance,hosts/backup-files,hosts/backups,hosts/burnin,hosts/mistakes,hosts/projects,hosts/sites,hosts/tutorial,hosts/workstation,terraform}/*.test.ts',
+      'test/{hosts,hosts/acceptance,hosts/backup-files,hosts/backups,hosts/burnin,hosts/mistakes,hosts/passthrough,hosts/projects,hosts/sites,hosts/tutorial,hosts/workstation,terraform}/*.test.ts',
     ],
     concurrency: 1,
     timeout_ms: 2_400_000,
