@@ -18,6 +18,7 @@ const exceptions: Readonly<Record<string, readonly [verbs: string, reason: strin
     'remove info modify',
     'They are pruned automatically, and `restore --dry-run` shows one.',
   ],
+  device: ['add remove info modify', 'Devices are found on the hosts, and `list` shows them in full.'],
   disk: ['add modify', '`instance modify --disk` makes and changes disks.'],
   image: ['modify', 'An image never changes.'],
   job: ['add remove modify', 'Other commands submit jobs, which are then canceled or archived.'],

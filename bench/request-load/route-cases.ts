@@ -274,6 +274,10 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   'POST /skein/v1/storage-pools/{name}/mark': absent({ body: { node: 'n1' } }),
   'POST /skein/v1/storage-pools/{name}/drain': absent(),
   'DELETE /skein/v1/storage-pools/{name}': absent(),
+  'GET /skein/v1/devices': plain(),
+  'POST /skein/v1/device-pools': plain({ body: { dry_run: true, name: 'l4', devices: ['n1:0000:41:00.0'] } }),
+  'PUT /skein/v1/device-pools/{name}': absent({ body: { add_devices: ['n1:0000:41:00.0'] } }),
+  'DELETE /skein/v1/device-pools/{name}': absent(),
   'POST /skein/v1/backup-schedules': plain({
     body: ({ own }) => ({ name: own, target: 'vault', at: '02:30', all: true }),
   }),

@@ -2,7 +2,7 @@
 import type { Group } from './register.ts';
 
 const topics: Readonly<Record<string, readonly string[]>> = {
-  'Guests:': ['launch', 'instance', 'list', 'image', 'os'],
+  'Guests:': ['launch', 'instance', 'list', 'image', 'os', 'device'],
   'Storage and backups:': ['disk', 'storage', 'snapshot', 'backup', 'site', 'replication'],
   'Networks:': ['network', 'firewall'],
   'The cluster and its hosts:': ['setup', 'cluster', 'node', 'group', 'host', 'join', 'maintenance', 'tag'],

@@ -113,6 +113,6 @@ export function addProjectOptions(command: Command): Command {
     .option('--backup-targets <names>', 'all backup targets that its members may use')
     .option(
       '--backup-limits <limits>',
-      'limits on its own backup schedules and pruning (default: schedules=4,runs_per_day=24,min_keep=1,max_keep=100)',
+      'limits on its own backup schedules and pruning, such as schedules=2,max_keep=50 (default: schedules=4, runs_per_day=24, min_keep=1, max_keep=100)',
     );
 }

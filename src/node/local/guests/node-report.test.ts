@@ -77,6 +77,7 @@ async function startNode(t: TestContext, template = 'sharedfile') {
     events: { note: () => undefined },
     ended_guests: { look: () => () => [], endings: () => [] },
     memory: { report: () => ({}) },
+    devices: { report: () => ({}) },
     mayStart: () => 'the test starts no guest',
     isShuttingDown: () => false,
     probes: probes.report,

@@ -24,6 +24,7 @@ const subjects: readonly (readonly [actions: RegExp, table: Table, param: string
     'instance_name',
   ],
   [/^POOL_(ADD|REMOVE|SET_PARAMS)$/, 'cluster', ''],
+  [/^DEVICE_POOL_/, 'device_pools', 'pool_name'],
   [/^NODE_SET_PARAMS$/, 'nodes', 'node_name'],
   [/^GROUP_(ADD|REMOVE|SET_PARAMS|RENAME)$/, 'groups', 'group_name'],
   [/^NETWORK_(ADD|REMOVE|SET_PARAMS|RENAME)$/, 'networks', 'network_name'],

@@ -4,6 +4,7 @@
  */
 import type { StateView } from '../../../config/api.ts';
 import { cluster_parameters } from '../../../config/cluster/cluster-parameters.ts';
+import { memberName } from '../../../config/devices/pools.ts';
 import type { Tables } from '../../../config/model.ts';
 
 export type Settings = Readonly<Record<string, unknown>>;
@@ -43,6 +44,7 @@ export const settings_of = {
         ...nic.nicparams,
       })),
     },
+    devices: instance.devices?.map(({ pool }) => pool),
     ...pick(instance, 'hvparams osparams osparams_private'),
   }),
   nodes: (node) =>
@@ -57,9 +59,13 @@ export const settings_of = {
       network,
       'name network gateway network6 gateway6 mac_prefix reserved firewall source_check dhcp dns_servers dns_domain mtu nat forwards',
     ),
+  device_pools: (pool, state) => ({
+    tied: pool.is_tied,
+    devices: pool.members.map((member) => memberName(state, member)),
+  }),
   security_groups: (group) => pick(group, 'description allow drop'),
   projects: (project, state) => ({
-    ...pick(project, 'description quota pools backup_targets backup_limits'),
+    ...pick(project, 'description quota pools device_pools backup_targets backup_limits'),
     networks: namesOf(state, 'networks', project.networks),
     groups: project.groups === null ? 'all' : namesOf(state, 'groups', project.groups),
   }),
