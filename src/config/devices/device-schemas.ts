@@ -29,6 +29,8 @@ export const member = z.strictObject({
     .min(1)
     .max(8),
   serial: z.exactOptional(is.text),
+  /** The way to a PCI device through its bridges. It tells apart devices without serial numbers. */
+  path: z.exactOptional(is.text),
   model: is.text,
   /** Set if it has failed a reset or a change of its driver. That holds until its node boots again. */
   withdrawn: z.exactOptional(z.strictObject({ boot: is.count, reason: is.text })),

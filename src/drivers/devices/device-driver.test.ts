@@ -39,7 +39,7 @@ function fakeHost(t) {
   pci(gpu, '030200', 7);
   const driver = createDeviceDriver(root, 500);
   const device = async () => (await driver.list([gpu]))[0];
-  return { at, write, pci, child, driver, device };
+  return { at, write, link, pci, child, driver, device };
 }
 
 test('a card includes the other functions in its IOMMU group, but not the bridge above it', async (t) => {
@@ -67,7 +67,7 @@ for (const [when, change, expected] of [
   ],
   [
     'it has virtual functions',
-    (host) => host.write(`sys/devices/${gpu}/sriov_numvfs`, '2'),
+    (host) => host.link(`sys/devices/${gpu}/virtfn0`, 'sys/devices/0000:41:10.0'),
     /virtual functions/,
   ],
   [
@@ -150,4 +150,48 @@ test('a reset fails if it hangs, or if the device does not answer afterwards', a
   await assert.rejects(createDeviceDriver(host.at('.')).reset(device), /does not answer/);
   execFileSync('mkfifo', [host.at(`sys/devices/${gpu}/reset`)]);
   await assert.rejects(host.driver.reset(device), /did not finish within/);
+});
+
+test('a storage controller is identified by its SAS address or its Fibre Channel port', async (t) => {
+  const host = fakeHost(t);
+  host.write(`sys/devices/${gpu}/host4/scsi_host/host4/host_sas_address`, '0x500605b0');
+  assert.equal((await host.device()).serial, '0x500605b0');
+  host.write(`sys/devices/${gpu}/host4/fc_host/host4/port_name`, '0x21000024');
+  assert.equal((await host.device()).serial, '0x21000024');
+});
+
+test('the path of a device names its bridges, but no bus number that another card can shift', async (t) => {
+  const host = fakeHost(t);
+  const directory = 'sys/devices/pci0000:00/0000:00:1c.4/0000:03:00.0';
+  host.link('sys/bus/pci/devices/0000:03:00.0', directory);
+  host.write(`${directory}/class`, '0x010601');
+  assert.equal((await host.driver.list(['0000:03:00.0']))[0].path, '00/1c.4/00.0');
+});
+
+test('a device that the configuration of its host has bound is told from one that Skein has bound', async (t) => {
+  const host = fakeHost(t);
+  const driver = `sys/devices/${gpu}/driver`;
+  for (const file of [`sys/devices/${gpu}/driver_override`, 'sys/bus/pci/drivers_probe']) host.write(file);
+  host.write('sys/bus/pci/drivers/vfio-pci/unbind');
+  const unbound = await host.device();
+  host.link(driver, 'sys/bus/pci/drivers/vfio-pci');
+  assert.equal((await host.device()).is_bound_by_host, true);
+  fs.rmSync(host.at(driver));
+  // No kernel answers the probe here, so the link appears only afterwards.
+  await assert.rejects(host.driver.bind(unbound), /has not accepted/);
+  host.link(driver, 'sys/bus/pci/drivers/vfio-pci');
+  assert.equal((await host.device()).is_bound_by_host, undefined);
+});
+
+test('a device whose driver hangs is left out, and the others are still listed', async (t) => {
+  const host = fakeHost(t);
+  host.pci('0000:42:00.0', '030200', 8);
+  const serial = host.at(`sys/devices/${gpu}/nvme/nvme0/serial`);
+  execFileSync('mkfifo', [serial]);
+  const listed = await host.driver.list([gpu, '0000:42:00.0']);
+  fs.writeFileSync(serial, '');
+  assert.deepEqual(
+    listed.map(({ address }) => address),
+    ['0000:42:00.0'],
+  );
 });

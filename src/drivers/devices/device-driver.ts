@@ -3,15 +3,15 @@
  * device hangs, so each one is made by a child process with a timeout.
  */
 
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { kindOf } from '../../config/devices/addresses.ts';
 import { createTurns } from '../../runtime/turns.ts';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
 import { whyNeeded } from './host-needs.ts';
 import { isFileBusy } from './is-busy.ts';
-import { listPci, vfio_driver } from './pci.ts';
+import { boundMarker, listPci, vfio_driver } from './pci.ts';
 import { deviceDirectory, linkName } from './sysfs.ts';
 import type { DeviceDriver, HostDevice } from './types.ts';
 import { listUsb, usbInterfaces } from './usb.ts';
@@ -35,6 +35,10 @@ export function createDeviceDriver(root = '/', timeout_ms = 20_000): DeviceDrive
     const directory = deviceDirectory(root, address);
     const present = linkName(directory, 'driver');
     if (driver !== '' && present === driver) return;
+    const marker = boundMarker(root, address);
+    mkdirSync(dirname(marker), { recursive: true });
+    if (driver === '') rmSync(marker, { force: true });
+    else writeFileSync(marker, '');
     await write(driver, directory, 'driver_override');
     if (present !== '') await write(address, directory, 'driver/unbind');
     await write(address, root, 'sys/bus/pci/drivers_probe');

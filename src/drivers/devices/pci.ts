@@ -1,11 +1,16 @@
 /** Finds the PCI devices of this host, and the functions that must be passed through together. */
 
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { runCommand } from '../process/run-command.ts';
-import { attribute, deviceDirectory, entries, linkName } from './sysfs.ts';
+import { attribute, deviceDirectory, entries, linkName, target } from './sysfs.ts';
 import type { HostDevice } from './types.ts';
 
 export const vfio_driver = 'vfio-pci';
+
+/** This file exists if Skein has taken the function from the host's driver since the boot. */
+export const boundMarker = (root: string, address: string): string =>
+  join(root, 'run/skein-devices', address);
 
 /** The names of PCI classes, by the beginning of their codes. The first match counts. */
 const class_names = [
@@ -54,10 +59,22 @@ async function whyNoIommu(root: string): Promise<string | null> {
 async function serialOf(directory: string): Promise<string> {
   const [controller] = entries(directory, 'nvme');
   if (controller !== undefined) return await attribute(directory, 'nvme', controller, 'serial');
+  const port = entries(directory).find((name) => /^host\d+$/.test(name));
+  if (port !== undefined)
+    return (
+      (await attribute(directory, port, 'fc_host', port, 'port_name')) ||
+      (await attribute(directory, port, 'scsi_host', port, 'host_sas_address'))
+    );
   const [link] = entries(directory, 'net');
   if (link === undefined || linkName(directory, 'physfn') !== '') return '';
   const is_permanent = (await attribute(directory, 'net', link, 'addr_assign_type')) === '0';
   return is_permanent ? await attribute(directory, 'net', link, 'address') : '';
+}
+
+/** The way to the device through its bridges, without the bus numbers, which another card can shift. */
+function pathOf(directory: string): string {
+  const steps = target(directory).matchAll(/\/(?:pci\w+:(\w+)|\w+:\w+:(\w\w\.\d))(?=\/|$)/g);
+  return [...steps].map(([, root_bus, step]) => root_bus ?? step).join('/');
 }
 
 async function groupProblem(root: string, address: string, group: readonly string[]): Promise<string | null> {
@@ -68,7 +85,8 @@ async function groupProblem(root: string, address: string, group: readonly strin
   for (const each of group) {
     if (chipset_classes.test(await hex(root, each, 'class')))
       return `${each === address ? 'it' : `${each} in its IOMMU group`} is part of the chipset, which the host needs`;
-    if (Number(await attribute(deviceDirectory(root, each), 'sriov_numvfs')) > 0)
+    // Reading sriov_numvfs instead would wait for a device that hangs in a reset.
+    if (linkName(deviceDirectory(root, each), 'virtfn0') !== '')
       return 'it provides virtual functions; add those to the pool instead';
   }
   return null;
@@ -89,15 +107,18 @@ async function readDevice(root: string, address: string, code: string): Promise<
     // The USB controller of a graphics card does not make that card unique.
     is_unique ||= (await hex(root, each, 'class')).startsWith('01');
   }
-  const serial = await serialOf(deviceDirectory(root, functions[0]!.address));
+  const first = functions[0]!.address;
+  const serial = await serialOf(deviceDirectory(root, first));
   const problem = await groupProblem(root, address, group);
   return {
     address,
     functions,
     ...(serial !== '' && { serial }),
+    path: pathOf(deviceDirectory(root, first)),
     model: class_names.find(([start]) => code.startsWith(start))?.[1] ?? 'PCI device',
     driver: linkName(directory, 'driver'),
     is_bound,
+    ...(is_bound && !existsSync(boundMarker(root, first)) && { is_bound_by_host: true }),
     is_unique: is_unique || unique_classes.test(code),
     file: join(root, 'dev/vfio', linkName(directory, 'iommu_group')),
     ...(problem !== null && { problem }),
@@ -113,7 +134,9 @@ export async function listPci(root: string, addresses?: readonly string[]): Prom
   for (const address of addresses ?? entries(root, 'sys/bus/pci/devices')) {
     const code = await hex(root, address, 'class');
     if (code === '' || bridge_classes.test(code)) continue;
-    const device = await readDevice(root, address, code);
+    // A device whose driver hangs counts as missing, so that the others stay usable.
+    const device = await readDevice(root, address, code).catch(() => null);
+    if (device === null) continue;
     found.push({
       ...device,
       model: names?.get(address) ?? device.model,

@@ -6,6 +6,7 @@
 import { readdirSync, readlinkSync, realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
+import { unlessAborted } from '../../runtime/unless-aborted.ts';
 
 function orElse<T>(missing: T, read: () => T): T {
   try {
@@ -15,11 +16,28 @@ function orElse<T>(missing: T, read: () => T): T {
   }
 }
 
-export const attribute = (...path: readonly string[]): Promise<string> =>
-  readFile(join(...path), 'utf8').then(
-    (text) => text.trim(),
-    () => '',
-  );
+const read_timeout_ms = 5_000;
+/** A read that hangs occupies a thread, so its file is not read again until it has ended. */
+const reading = new Map<string, Promise<string>>();
+
+/** @throws Error if the device's driver does not answer */
+export function attribute(...path: readonly string[]): Promise<string> {
+  const file = join(...path);
+  let answer = reading.get(file);
+  if (answer === undefined) {
+    const read = readFile(file, 'utf8')
+      .then(
+        (text) => text.trim(),
+        () => '',
+      )
+      .finally(() => reading.delete(file));
+    answer = unlessAborted(read, AbortSignal.timeout(read_timeout_ms)).catch(() => {
+      throw new Error(`reading ${file} took more than ${read_timeout_ms / 1000} s`);
+    });
+    reading.set(file, answer);
+  }
+  return answer;
+}
 
 export const entries = (...path: readonly string[]): readonly string[] =>
   orElse([], () => readdirSync(join(...path)).sort());

@@ -3,11 +3,14 @@
 import type { DeviceKind } from '../../config/devices/addresses.ts';
 import type { DeviceMember } from '../../config/model.ts';
 
-export interface HostDevice extends Pick<DeviceMember, 'address' | 'functions' | 'serial' | 'model'> {
+export interface HostDevice
+  extends Pick<DeviceMember, 'address' | 'functions' | 'serial' | 'path' | 'model'> {
   /** The kernel's driver, or '' if there is none. */
   readonly driver: string;
   /** True if the host's drivers have been removed from it. Its serial number may then be unreadable. */
   readonly is_bound: boolean;
+  /** Set if the host's own configuration has bound it, so that Skein has not seen its serial number. */
+  readonly is_bound_by_host?: true;
   /** True for a storage controller or a USB device, which another one of its model cannot replace. */
   readonly is_unique: boolean;
   /** The file through which a guest uses it. A USB device gets another one each time it is plugged in. */

@@ -24,28 +24,31 @@ const printable = (text: string): string =>
     .trim()
     .slice(0, 126);
 
-/** Hubs are left out. */
+async function readDevice(root: string, address: string): Promise<HostDevice | null> {
+  const read = (name: string): Promise<string> => attribute(deviceDirectory(root, address), name);
+  const id = `${await read('idVendor')}:${await read('idProduct')}`;
+  if (id.length !== 9 || (await read('bDeviceClass')) === hub_class) return null;
+  const drivers = [...usbInterfaces(root, address).values()].filter(Boolean);
+  const serial = printable(await read('serial'));
+  const numbers = [await read('busnum'), await read('devnum')].map((text) => text.padStart(3, '0'));
+  return {
+    address,
+    functions: [{ address, id }],
+    ...(serial !== '' && { serial }),
+    model: printable(`${await read('manufacturer')} ${await read('product')}`) || 'USB device',
+    driver: drivers[0] ?? '',
+    is_bound: drivers.length === 0,
+    is_unique: true,
+    file: join(root, 'dev/bus/usb', ...numbers),
+  };
+}
+
+/** Hubs are left out, and so are devices whose drivers hang. */
 export async function listUsb(root: string): Promise<readonly HostDevice[]> {
   const found: HostDevice[] = [];
   for (const port of entries(root, 'sys/bus/usb/devices')) {
-    if (!/^\d+-[\d.]+$/.test(port)) continue;
-    const address = `usb-${port}`;
-    const read = (name: string): Promise<string> => attribute(deviceDirectory(root, address), name);
-    const id = `${await read('idVendor')}:${await read('idProduct')}`;
-    if (id.length !== 9 || (await read('bDeviceClass')) === hub_class) continue;
-    const drivers = [...usbInterfaces(root, address).values()].filter(Boolean);
-    const serial = printable(await read('serial'));
-    const numbers = [await read('busnum'), await read('devnum')].map((text) => text.padStart(3, '0'));
-    found.push({
-      address,
-      functions: [{ address, id }],
-      ...(serial !== '' && { serial }),
-      model: printable(`${await read('manufacturer')} ${await read('product')}`) || 'USB device',
-      driver: drivers[0] ?? '',
-      is_bound: drivers.length === 0,
-      is_unique: true,
-      file: join(root, 'dev/bus/usb', ...numbers),
-    });
+    const device = /^\d+-[\d.]+$/.test(port) && (await readDevice(root, `usb-${port}`).catch(() => null));
+    if (device) found.push(device);
   }
   return found;
 }

@@ -264,7 +264,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
       findFault: (disk) => findFault?.(disk),
       onPowerOff: (driver, uuid) => power_offs.noticed(world, driver, uuid),
     }),
-    createStoppedLoop(mirror_deps),
+    createStoppedLoop(mirror_deps, (instance) => devices.wasRefused(instance)),
   ];
   // Simulated hosts need no background comparison of replicas, because they have no data that could be
   // corrupted.

@@ -30,7 +30,7 @@ export interface ActionWorld {
   readonly machines?: { noteChange(instance: string): void; reportRunning(): Promise<readonly string[]> };
   readonly measures: Measures;
   readonly memory: HostMemory;
-  readonly devices: Pick<HostDevices, 'list' | 'check' | 'lend'>;
+  readonly devices: Pick<HostDevices, 'list' | 'check' | 'checkAgain' | 'lend'>;
   readonly node_uuid: string;
   readonly boot: number;
   readonly log_dir: string;

@@ -179,3 +179,38 @@ test('two NVMe drives of one model that have swapped their addresses are both re
   assert.match(found.get('a'), /serial number B instead of A/);
   assert.match(found.get('b'), /serial number A instead of B/);
 });
+
+test('a controller without a serial number is refused if its address has shifted to another slot', () => {
+  const member = { ...identity(second), path: '00/1c.4/00.0', uuid: 'b' };
+  const found = (path) => findMembers([member], [{ ...identity(second), path }]).get('b');
+  assert.equal(found('00/1c.4/00.0').address, second);
+  assert.match(found('00/1c.0/00.0'), /belongs to another slot/);
+});
+
+test('a drive is refused if its host has bound it before Skein could compare its serial number', () => {
+  const member = { ...identity(first, 'A'), uuid: 'a' };
+  const found = (more) => findMembers([member], [{ ...identity(first), is_bound: true, ...more }]).get('a');
+  assert.equal(found({}).address, first);
+  assert.match(found({ is_bound_by_host: true }), /serial number cannot be read/);
+});
+
+test('a USB device joins a pool without its serial number if another device has the same one', async (t) => {
+  const { devices, present } = host(t);
+  present.push(identity('usb-1-1', 'A'), identity('usb-1-2', 'A'), identity('usb-1-3', 'B'));
+  const listed = await devices.list(['usb-1-1', 'usb-1-3']);
+  assert.deepEqual(
+    listed.map(({ serial }) => serial),
+    [undefined, 'B'],
+  );
+});
+
+test('a host remembers that a start found no device, until one is free', async (t) => {
+  const { devices, guests, start } = host(t);
+  await Promise.allSettled(['a', 'b', 'c'].map(start));
+  const refused = () => ['a', 'c'].map((uuid) => devices.wasRefused(instance(uuid)));
+  await assert.rejects(devices.checkAgain(instance('c')), /no device of pool l4 is free/);
+  assert.deepEqual(refused(), [false, true]);
+  guests.pop();
+  await devices.checkAgain(instance('c'));
+  assert.deepEqual(refused(), [false, false]);
+});

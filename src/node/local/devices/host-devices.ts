@@ -16,7 +16,7 @@ import type { Env } from '../../../runtime/env.ts';
 import { startTask, type Task } from '../../../runtime/task.ts';
 import { createTurns } from '../../../runtime/turns.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
-import { findMembers, hostStorage, type OwnMember, ownMembers } from './members.ts';
+import { findMembers, hasTwin, hostStorage, type OwnMember, ownMembers } from './members.ts';
 
 export interface HostDevicesDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;
@@ -63,6 +63,8 @@ export class HostDevices {
   readonly #withdrawing = new Map<string, string>();
   /** The members that this agent has seen bound. It gives them back when they leave their pools. */
   readonly #bound = new Map<string, OwnMember>();
+  /** The epochs of the instances whose last start found no device. */
+  readonly #refused = new Map<string, number>();
   #report: DeviceReport = {};
   #seen: readonly unknown[] | undefined;
 
@@ -102,13 +104,19 @@ export class HostDevices {
     return this.#inTurn(async () => {
       const examined = await this.#examine();
       const listed: ListedDevice[] = [];
-      for (const device of await this.#deps.driver.list()) {
+      const all = await this.#deps.driver.list();
+      for (const device of all) {
         if (addresses?.includes(device.address) === false) continue;
         const own = examined.find((one) => one.device?.functions.some((f) => f.address === device.address));
         const is_lent = own && (own.holder !== undefined || this.#starting.has(own.member.uuid));
         const problem = is_lent ? null : await this.#whyUnfit(device);
-        const { file: _file, problem: _problem, ...shown } = device;
-        listed.push({ ...shown, member: own?.member.uuid ?? null, problem });
+        const { file: _file, problem: _problem, serial, ...shown } = device;
+        listed.push({
+          ...shown,
+          ...(serial && !hasTwin(device, all) && { serial }),
+          member: own?.member.uuid ?? null,
+          problem,
+        });
       }
       return listed;
     });
@@ -120,6 +128,20 @@ export class HostDevices {
       const free = await this.#examine();
       for (const device of wanted) free.splice(free.indexOf(this.#choose(free, device, instance)), 1);
     });
+  }
+
+  /** Whether the instance's last start here found no device, so that it has no guest. */
+  wasRefused({ uuid, owner }: Instance): boolean {
+    return this.#refused.get(uuid) === owner.epoch;
+  }
+
+  /**
+   * Call it before every start. A start that would be refused again then fails before it has touched the
+   * disks, so that it does not interrupt their resync.
+   */
+  async checkAgain(instance: Instance): Promise<void> {
+    if (this.wasRefused(instance)) await this.check(instance.uuid, instance.devices ?? []);
+    this.#refused.delete(instance.uuid);
   }
 
   /**
@@ -214,6 +236,7 @@ export class HostDevices {
     // A start that is repeated, or that resumes a paused guest, must not reset that guest's devices.
     const guests = (await this.#deps.hypervisors.get(hypervisor)?.list()) ?? [];
     if (guests.some((guest) => guest.uuid === uuid && guest.epoch === owner.epoch)) return null;
+    this.#refused.set(uuid, owner.epoch);
     const free = await this.#examine();
     const passed: PassedDevice[] = [];
     while (passed.length < devices.length) {
@@ -230,6 +253,7 @@ export class HostDevices {
       const functions = device!.functions.map(({ address }) => address);
       passed.push({ ...wanted, member: member.uuid, functions, file: device!.file });
     }
+    this.#refused.delete(uuid);
     return passed;
   }
 

@@ -35,18 +35,31 @@ function whyAnother(member: DeviceMember, device: HostDevice): string | null {
   const remedy = 'find it with skein device list, and add it to its pool again';
   if (idsOf(device) !== idsOf(member))
     return `its address now has ${idsOf(device)} instead of ${idsOf(member)}; ${remedy}`;
-  // The serial number was compared when a PCI device was bound, and a replaced device would be unbound.
-  const was_compared = device.is_bound && kindOf(device.address) === 'pci';
-  if (member.serial === undefined || device.serial === member.serial || was_compared) return null;
+  if (member.serial === undefined)
+    return (member.path ?? device.path) === device.path
+      ? null
+      : `its address now belongs to another slot; ${remedy}`;
+  // The serial number was compared when Skein bound a PCI device, and a replaced device would be unbound.
+  const was_compared = device.is_bound && !device.is_bound_by_host && kindOf(device.address) === 'pci';
+  if (device.serial === member.serial || was_compared) return null;
   return device.serial === undefined
     ? "its serial number cannot be read; load the host's driver for it, or add it to its pool again"
     : `its address now has the serial number ${device.serial} instead of ${member.serial}; ${remedy}`;
 }
 
+/** Whether another USB device has the same model and serial number, so that only its port identifies it. */
+export const hasTwin = (device: HostDevice, devices: readonly HostDevice[]): boolean =>
+  kindOf(device.address) === 'usb' &&
+  devices.some(
+    (other) => other !== device && other.serial === device.serial && idsOf(other) === idsOf(device),
+  );
+
 /** Returns the member's device, or why it is missing. */
 export function findMember(member: DeviceMember, devices: readonly HostDevice[]): HostDevice | string {
   const there = devices.find(({ address }) => address === member.address);
-  const why = there ? whyAnother(member, there) : 'it is missing; plug it in, or remove it from its pool';
+  const why = there
+    ? whyAnother(member, there)
+    : 'it is missing, or its driver hangs; plug it in, or remove it from its pool';
   if (why === null) return there!;
   // Cheap USB devices share their serial numbers, so only a number that one device has is followed.
   const moved = devices.filter(

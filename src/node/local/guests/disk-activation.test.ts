@@ -47,6 +47,7 @@ function setUp(node_uuid = 'node-1') {
     },
     memory: ballooning_off,
     captures: createOpenCaptures(() => assert.fail()),
+    devices: { checkAgain: async () => undefined },
   } as unknown as ActionWorld;
   return { world, calls, storage, guest: { instance, name: 'web1', hypervisor } };
 }

@@ -100,6 +100,7 @@ test('one with mirrored disks that ends just when it is started again is not sta
     generations,
     mayStart: () => null,
     captures: createOpenCaptures(() => assert.fail()),
+    devices: { checkAgain: async () => undefined },
     drivers: {
       hypervisors: new Map([[command.instance.hypervisor, driver]]),
       storage: new Map([['mirror', storage]]),
@@ -155,6 +156,7 @@ test('a start whose step ended while it looked for its disks starts nothing', as
     generations,
     mayStart: () => null,
     captures: createOpenCaptures(() => assert.fail()),
+    devices: { checkAgain: async () => undefined },
     drivers: {
       hypervisors: new Map([[hypervisor, { start: assert.fail }]]),
       storage: new Map([['file', { info, ...activation }]]),
@@ -183,6 +185,7 @@ test('a guest does not start while an interrupted job still reads its disks', as
     generations,
     mayStart: () => null,
     captures,
+    devices: { checkAgain: async () => undefined },
     drivers: {
       hypervisors: new Map([[hypervisor, { start: async () => void acts.push('start') }]]),
       storage: new Map([['file', storage]]),

@@ -5,6 +5,7 @@
  */
 
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
+import type { Instance } from '../../../config/model.ts';
 import { backoffDelay } from '../../../runtime/backoff.ts';
 import { startTask } from '../../../runtime/task.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
@@ -35,14 +36,22 @@ interface Attempt extends CopyPosition {
   failures: number;
 }
 
-export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoop {
+/**
+ * @param cannotStart Whether an instance that should run has no guest, and waits for something on this host.
+ * It may be able to start on its secondary node, but only after the resync.
+ */
+export function createStoppedLoop(
+  deps: Omit<MirrorLoopDeps, 'boot'>,
+  cannotStart: (instance: Instance) => boolean = () => false,
+): MirrorLoop {
   const { env, state, drivers, volumes, node_uuid } = deps;
   const attempts = new Map<string, Attempt>();
   let copying: string | null = null;
 
   function outOfSync(uuid: string): MirroredDisk | null {
     const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
-    if (instance?.owner.node !== node_uuid || instance.admin_state === 'up') return null;
+    if (instance?.owner.node !== node_uuid) return null;
+    if (instance.admin_state === 'up' && !cannotStart(instance)) return null;
     const mirrored = mirroredDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
     const is_behind = mirrored?.mirror.nodes.length === 2 && mirrored.mirror.in_sync.length === 1;
     return is_behind && stoppedSyncObstacle(state, instance) === null ? mirrored : null;

@@ -97,13 +97,15 @@ async function findDevices(
       const pool = ctx.state
         .list('device_pools')
         .find(({ members }) => members.some(({ uuid }) => uuid === device.member));
+      const known = pool?.members.find(({ uuid }) => uuid === device.member);
+      // A USB device keeps its name in its pool when it moves to another port.
+      const alias = known && known.address !== place.address ? ` as ${memberName(ctx.state, known)}` : '';
       if (pool !== undefined && pool.name !== pool_name)
-        refuse(`is already in pool ${pool.name}, and can be in only one; remove it there first`);
+        refuse(`is already in pool ${pool.name}${alias}, and can be in only one; remove it there first`);
       if (device.problem !== null) refuse(`cannot be given to guests: ${device.problem}`);
       // The serial number of a bound device may be unreadable, but it was compared before.
-      const known = pool?.members.find(({ uuid }) => uuid === device.member);
-      const serial = device.serial ?? known?.serial;
-      const { functions, model, is_unique } = device;
+      const serial = device.serial ?? (kindOf(device.address) === 'pci' ? known?.serial : undefined);
+      const { functions, model, path, is_unique } = device;
       const uuid = known?.uuid ?? ctx.draw.uuid();
       found.push({
         uuid,
@@ -113,6 +115,7 @@ async function findDevices(
         model,
         is_unique,
         ...(serial && { serial }),
+        ...(path !== undefined && { path }),
       });
     }
     return found;
@@ -148,6 +151,11 @@ async function reportAdded(
         return [
           ...(others.length > 0
             ? [`device ${device} includes ${others.join(' and ')} from its IOMMU group`]
+            : []),
+          ...(is_tied && member.serial === undefined
+            ? [
+                `device ${device} has no unique serial number, so Skein knows it only by its model and its place`,
+              ]
             : []),
           ...(problem ? [`device ${device} cannot be used: ${problem}`] : []),
           ...(problem === undefined ? [`device ${device} is not ready yet; see skein device list`] : []),
