@@ -46,6 +46,8 @@ export function opAdvice(op: JobOp, job: number): string {
   switch (code) {
     case 'insufficient_resources':
     case 'temp_insufficient_resources':
+      if (op.input['skein_devices'] !== undefined)
+        return 'skein device pool list to see the free devices, or skein node list for the free memory';
       return 'skein node list to see the free memory, or skein storage pool list for the disk space';
     case 'unknown_entity':
     case 'already_exists':

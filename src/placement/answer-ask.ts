@@ -16,7 +16,7 @@ import {
   type Wanted,
 } from './allocate/allocate.ts';
 import { byScore, chooseGroup } from './allocate/allocate-group.ts';
-import { type RunCheck, troubledNodes, whyCannotRun } from './can-run.ts';
+import { guestAt, type RunCheck, troubledNodes, whyCannotRun } from './can-run.ts';
 import { disk_templates } from './formats/names.ts';
 import type { InstancePolicy, PlacementCluster, PlacementInstance } from './model/cluster.ts';
 import { withOtherCpu } from './model/same-cpu.ts';
@@ -270,6 +270,14 @@ function find(asked: Search, options: AllocationOptions, without: ReadonlySet<nu
   return typeof outcome === 'string' ? null : outcome.solution;
 }
 
+/** Why an existing instance would lack a device if it moved to this node. Its own node is asked directly. */
+function whyNoDeviceOn(cluster: PlacementCluster, index: number, node: number): Refusal | null {
+  const { devices, primary } = cluster.instances[index]!;
+  if (devices === undefined || primary === node) return null;
+  const table = buildTable(cluster, { rules: soundRules(cluster) });
+  return whyCannotRun(table, guestAt(table, index), node, ['device_pools']);
+}
+
 function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
   const cluster = withoutPolicies(view.cluster);
   const node = cluster.nodes.findIndex(({ uuid }) => uuid === ask.node);
@@ -283,6 +291,8 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
   const instance = { ...onNoNode(ask.instance), ...(obstacles && { obstacles }) };
   const refusal = view.refusals[node];
   if (index === -1 && refusal?.code === 'ailing') return refusedBy([{ ...named, ...refusal }]);
+  const no_device = index === -1 ? null : whyNoDeviceOn(cluster, index, node);
+  if (no_device !== null) return refusedBy([{ ...named, ...no_device }]);
   // Placement rules are checked only for a new instance. An existing instance is not refused because of them
   // here.
   const rules = index === -1 ? rulesWith(cluster, [instance]) : null;

@@ -57,8 +57,20 @@ function ballooning({ balloon, balloon_target, oper_ram }: Row): string {
   return text === '' || balloon_target === oper_ram ? text : `${text} (target: ${size(balloon_target)})`;
 }
 
-const passedDevice = ({ pool, address }: Row, index: number): string =>
-  `${index}: pool ${pool}${address ? `, tied to ${address}` : ''}`;
+const passedDevice = ({ pool, address }: Row): string =>
+  `pool ${pool}${address ? `, tied to ${address}` : ''}`;
+
+function devicesInUse({ devices, oper_devices }: Row): string {
+  if (!Array.isArray(oper_devices)) return '';
+  const poolsOf = (some: unknown): string =>
+    list(some)
+      .map((one) => record(one).pool)
+      .join();
+  const held = joined(oper_devices.map((one) => String(record(one).address)));
+  return poolsOf(devices) === poolsOf(oper_devices)
+    ? held
+    : `${held || 'none'} (the change takes effect at the next start)`;
+}
 
 function summary(row: Row): readonly Fact[] {
   const { maxmem, minmem, vcpus } = record(row.beparams);
@@ -76,7 +88,8 @@ function summary(row: Row): readonly Fact[] {
     ['CPUs', withCurrent(String(vcpus ?? ''), String(row.oper_vcpus || ''))],
     ['Addresses', joined(list(row.addresses)) || 'none assigned'],
     ['Guest addresses', joined(list(row.guest_addresses ?? row.boot_addresses))],
-    ['Devices', list(row.devices).map((device, at) => passedDevice(record(device), at))],
+    ...list(row.devices).map((device, at): Fact => [`Device ${at}`, passedDevice(record(device))]),
+    ['Devices in use', devicesInUse(row)],
     ['OS', row.os],
     ['Tags', joined(list(row.tags))],
   ];

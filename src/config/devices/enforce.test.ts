@@ -41,7 +41,7 @@ test('a device can be in only one pool', () => {
 test('a node promises no more devices than it has', () => {
   const state = withPools();
   accept(state, give('a', gpu(0), gpu(1)));
-  refuses(state, give('b', gpu()), 'full', /needs 1 device of pool l4, but node node1 has 0 free/);
+  refuses(state, give('b', gpu()), 'full', /needs 1 device of pool l4, but node node1 has 0 for it/);
   refuses(
     state,
     { type: 'device-pool-remove', time, name: 'l4' },

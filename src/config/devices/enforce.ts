@@ -1,6 +1,5 @@
 /** The rules of device pools that hold after every command, whichever opcode has planned it. */
 
-import { counted } from '../../text/quantities.ts';
 import { hypervisorHas } from '../hypervisors/index.ts';
 import type { DevicePool, Instance } from '../model.ts';
 import { changed, type Transition } from '../projects/changes.ts';
@@ -8,7 +7,7 @@ import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { kindOf } from './addresses.ts';
 import { needDevicePool } from './commands.ts';
-import { countIn, memberName, unpromised, usersOf } from './pools.ts';
+import { countIn, memberName, usersOf, whyTooFew } from './pools.ts';
 
 function checkMembers(draft: Draft, pool: DevicePool): void {
   const pool_at = new Map<string, string>();
@@ -68,7 +67,7 @@ function checkTie(draft: Draft, instance: Instance, pool: DevicePool, uuid: stri
 }
 
 function checkInstance(draft: Draft, was: Instance | undefined, instance: Instance): void {
-  const { name, devices = [], hypervisor, owner } = instance;
+  const { name, devices = [], hypervisor } = instance;
   if (!hypervisorHas(hypervisor, 'passthrough'))
     refuse('invalid', `instance ${name} cannot have devices, because hypervisor ${hypervisor} passes none`);
   if (new Set(devices.map(({ ordinal }) => ordinal)).size < devices.length)
@@ -78,14 +77,12 @@ function checkInstance(draft: Draft, was: Instance | undefined, instance: Instan
     if (device.kind !== pool.kind || (device.member !== undefined) !== pool.is_tied)
       refuse('stale', `device pool ${pool.name} has been replaced meanwhile; repeat the command`);
     if (pool.is_tied) checkTie(draft, instance, pool, device.member);
-    // A move is never refused for a count. Its new host finds out whether a device is free.
-    const count = countIn(instance, pool.name);
-    const free = unpromised(draft, pool, owner.node, instance.uuid);
-    if (count > countIn(was ?? {}, pool.name) && count > free)
-      refuse(
-        'full',
-        `instance ${name} needs ${counted(count, 'device')} of pool ${pool.name}, but node ${draft.node(owner.node).name} has ${Math.max(0, free)} free; add devices to the pool, or move the instance to another node first`,
-      );
+  }
+  // A move is never refused for a count. Its new host finds out whether a device is free.
+  for (const { pool } of devices) {
+    const has_more = countIn(instance, pool) > countIn(was ?? {}, pool);
+    const shortage = has_more ? whyTooFew(draft, instance, needDevicePool(draft, pool)) : null;
+    if (shortage !== null) refuse('full', shortage);
   }
 }
 

@@ -1,5 +1,6 @@
 /** Answers questions about device pools, and about the instances that use them. */
 
+import { counted } from '../../text/quantities.ts';
 import type { DeviceMember, DevicePool, Instance, InstanceDevice, Project } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
 
@@ -50,6 +51,17 @@ export function unpromised(state: Reader, pool: DevicePool, node: string, except
   );
   const present = pool.members.filter((member) => member.node === node);
   return present.length - users.reduce((sum, user) => sum + countIn(user, pool.name), 0);
+}
+
+/** Returns why the instance's node cannot promise it its devices of the pool, or null if it can. */
+export function whyTooFew(state: Reader, instance: Instance, pool: DevicePool): string | null {
+  const { name, uuid, owner } = instance;
+  const [count, left] = [
+    countIn(instance, pool.name),
+    Math.max(0, unpromised(state, pool, owner.node, uuid)),
+  ];
+  if (count <= left) return null;
+  return `instance ${name} needs ${counted(count, 'device')} of pool ${pool.name}, but node ${state.get('nodes', owner.node)?.name} has ${left} for it; stopped instances keep theirs unless they are offline; see skein device pool list`;
 }
 
 /** Returns how many devices of the pool the project's instances have. */

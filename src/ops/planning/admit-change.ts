@@ -53,19 +53,29 @@ export async function admitChange<T extends Changeable>(
   table: T,
   changed: Tables[T],
 ): Promise<void> {
+  const { admission, loss } = admissionOf(clusterOf(stateWithChanged(ctx.state, table, changed)));
+  const unsafe = admission === 'refuse' ? await lostRedundancy(ctx, table, changed) : null;
+  if (unsafe !== null) throw admissionRefusal(loss, unsafe);
+}
+
+/** Resolves with a failure that a group would no longer survive after the change, or with null. */
+export async function lostRedundancy<T extends Changeable>(
+  ctx: RunContext,
+  table: T,
+  changed: Tables[T],
+): Promise<string | null> {
   const { state, ports } = ctx;
   const supposed = stateWithChanged(state, table, changed);
-  const { admission, loss } = admissionOf(clusterOf(supposed));
-  if (admission !== 'refuse') return;
+  const { loss } = admissionOf(clusterOf(supposed));
   await awaitCapacity(ctx);
   const template = mainLocalTemplate(clusterOf(state)) as DiskTemplate;
   const ask = { type: 'capacity', template, lost: [], losses: [loss], losses_only: true } as const;
   const fatalLosses = async (view: StateView): Promise<readonly LossReport[]> =>
     (await ports.placement.report(ask, view)).losses.filter(({ homeless }) => homeless.length > 0);
   const after = await fatalLosses(supposed);
-  if (after.length === 0) return;
+  if (after.length === 0) return null;
   const groupOf = ({ nodes }: LossReport): string => needNode(state, nodes[0]!).group;
   const lacking = new Set((await fatalLosses(state)).map(groupOf));
   const fresh = after.find((one) => !lacking.has(groupOf(one)));
-  if (fresh) throw admissionRefusal(loss, `if ${fresh.name} failed, ${fresh.homeless[0]!.text}`);
+  return fresh ? `if ${fresh.name} failed, ${fresh.homeless[0]!.text}` : null;
 }

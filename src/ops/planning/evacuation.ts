@@ -4,10 +4,11 @@
  */
 
 import type { StateView } from '../../config/api.ts';
+import { hasDevices, whyTied } from '../../config/devices/pools.ts';
 import { isLocal } from '../../config/disk-templates.ts';
 import { nodesInSync, outlivesItsHost } from '../../config/ha/protected.ts';
 import { levelHas } from '../../config/levels.ts';
-import type { Node } from '../../config/model.ts';
+import type { Instance, Node } from '../../config/model.ts';
 import { movesSnapshots, snapshotsOf } from '../../config/snapshots/snapshots.ts';
 import type { EvacuationMove, EvacuationPlan } from '../../placement/allocate/evacuation-plan.ts';
 import type { Named } from '../../placement/maintenance/maintenance-plan.ts';
@@ -84,6 +85,10 @@ export async function planEvacuation(
   };
 }
 
+/** Whether a drain may stop or skip the instance if it cannot leave, because it has hardware of its node. */
+export const usesItsNode = (instance: Instance): boolean =>
+  isLocal(instance.disk_template) || hasDevices(instance);
+
 function sortOutLocal(
   state: StateView,
   all: EvacuationPlan['stuck'],
@@ -94,7 +99,9 @@ function sortOutLocal(
   const has_level = levelHas(clusterOf(state).feature_level, 'moving local snapshots');
   const stuck = all.flatMap(({ instance, reason }) => {
     const found = state.get('instances', instance.uuid);
-    if (found === undefined || !isLocal(found.disk_template)) return { instance, reason };
+    if (found === undefined || !usesItsNode(found)) return { instance, reason };
+    if (action === 'move' && (whyTied(found) || !isLocal(found.disk_template)))
+      return { instance, reason: whyTied(found) ?? reason };
     const with_snapshots = action === 'move' && snapshotsOf(state, instance.uuid).length > 0;
     if (with_snapshots && !movesSnapshots(found.disk_template))
       return { instance, reason: `${found.disk_template} disks with snapshots cannot be moved` };

@@ -4,6 +4,7 @@
  */
 
 import { clusterParameter } from '../../config/cluster/cluster-parameters.ts';
+import { hasDevices } from '../../config/devices/pools.ts';
 import { isReplicated } from '../../config/disk-templates.ts';
 import { nodesInSync } from '../../config/ha/protected.ts';
 import type { Cluster, Disk, Instance, Node } from '../../config/model.ts';
@@ -29,6 +30,7 @@ import { OpError } from '../types.ts';
 import { awaitNodeReports, needHeard } from './await-node-reports.ts';
 import { asksByBallooning, firstAnswer } from './balloon-asks.ts';
 import { countedMemory, leastMemory } from './ballooning.ts';
+import { deviceNeeds, nodeDevices } from './device-view.ts';
 import { noCapacity, noNodeFits } from './no-capacity.ts';
 import { wantedInstance } from './placement-view.ts';
 import { type PolicySubject, violationsIn, violationsText } from './policy-check.ts';
@@ -489,7 +491,13 @@ export async function pickCopy(
       `no other node has the disks of instance ${instance.name}`,
       'wrong_state',
     );
-  return admitOnReplica(ctx, instance, needUsableNode(needNode(state, uuid)), passed);
+  try {
+    return await admitOnReplica(ctx, instance, needUsableNode(needNode(state, uuid)), passed);
+  } catch (error) {
+    // The other replica's node need not have a spare device, and its own node has kept one for it.
+    if (!(error instanceof OpError && may_stay && named === null && hasDevices(instance))) throw error;
+    return { node: needNode(state, from), warning: '' };
+  }
 }
 
 /**
@@ -530,6 +538,13 @@ function warningOnly({ state }: RunContext, { admin_state }: Instance): Pick<Adm
  * otherwise ''.
  */
 export async function secondWarning(ctx: RunContext, instance: Instance, second: Node): Promise<string> {
+  const spares = nodeDevices(ctx.state, second.uuid, ctx.ports.live(second.uuid));
+  const lacking = deviceNeeds(ctx.state, instance).devices?.find(
+    ({ pool, count, tied_to }) =>
+      !tied_to && !spares.some((each) => each.pool === pool && each.count >= count),
+  );
+  if (lacking)
+    return `instance ${instance.name} could not fail over to that node, which lacks a device of pool ${lacking.pool}`;
   const answer = await tryPlace(ctx, instance, { node: instance.owner.node, second: second.uuid });
   if (!answer.refused.some(({ node }) => node === second.uuid)) return warningOf(ctx, answer);
   return `instance ${instance.name} could not fail over to that node: ${explainRefusals(answer.refused)}`;
@@ -537,7 +552,8 @@ export async function secondWarning(ctx: RunContext, instance: Instance, second:
 
 /**
  * Chooses a node for the secondary replica of mirrored disks. It is in the group of the primary node, and has
- * enough capacity to run the instance too.
+ * enough capacity to run the instance too. A node that also has the instance's devices is preferred, but the
+ * data needs a second copy even without one.
  * @param taken The UUIDs of the nodes that have replicas, the primary node first.
  */
 export async function pickSecond(
@@ -548,23 +564,27 @@ export async function pickSecond(
   passed: PassedOver = [],
 ): Promise<Node> {
   const { state, ports } = ctx;
-  const row = runningRow(ctx, instance, disks);
-  const answer = await ports.placement.choose(
-    {
-      type: 'allocate',
-      instance: row,
-      node_count: 1,
-      group: needNode(state, instance.owner.node).group,
-      exclude: [
-        ...taken.map((uuid) => [uuid, 'is already holding a replica'] as const),
-        ...passed,
-        ...unlikeSectors(ctx, { primary: taken[0]!, template: instance.disk_template, disks }),
-      ],
-      admission: 'off',
-      check_policy: false,
-    },
-    () => null,
-  );
+  const { devices, ...bare } = runningRow(ctx, instance, disks);
+  const choose = (row: typeof bare): Promise<PlacementAnswer> =>
+    ports.placement.choose(
+      {
+        type: 'allocate',
+        instance: row,
+        node_count: 1,
+        group: needNode(state, instance.owner.node).group,
+        exclude: [
+          ...taken.map((uuid) => [uuid, 'is already holding a replica'] as const),
+          ...passed,
+          ...unlikeSectors(ctx, { primary: taken[0]!, template: instance.disk_template, disks }),
+        ],
+        admission: 'off',
+        check_policy: false,
+      },
+      () => null,
+    );
+  const equipped = devices && { ...bare, devices };
+  const preferred = equipped && (await choose(equipped));
+  const answer = preferred?.nodes?.length ? preferred : await choose(bare);
   return picked(ctx, { ...answer, unsafe: null }).node;
 }
 

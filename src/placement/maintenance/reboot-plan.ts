@@ -91,8 +91,11 @@ function groupsOf(
   only: ReadonlySet<number>,
   { offline, at_once }: RebootPlanRequest,
 ): readonly RebootGroup[] | { readonly problem: string } {
-  // Instances with only local disks are stopped with their node, so they need no capacity elsewhere.
-  const movable = cluster.instances.filter(({ template }) => mirrorKind[template] !== 'none');
+  // Instances with only local disks are stopped with their node, so they need no capacity elsewhere. So
+  // are those with devices, if no spare is free.
+  const movable = cluster.instances.filter(
+    ({ template, devices }) => mirrorKind[template] !== 'none' && devices === undefined,
+  );
   const some = { ...cluster, instances: movable };
   const found = rebootGroups(buildTable(some), {
     only,

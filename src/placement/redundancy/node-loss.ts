@@ -39,7 +39,11 @@ export function lossOf(redundancy: Redundancy, gone: readonly number[]): NodeLos
     homeless.push(homelessInstance(redundancy.table, resident, targets, gone));
     return true;
   });
-  const instances = gone.reduce((sum, node) => sum + redundancy.residents.on[node]!.length, 0);
+  // The residents lack the instances for which no spare device is kept.
+  const { cluster, primary, demands } = redundancy.table;
+  const instances = cluster.instances.filter(
+    (_, at) => gone.includes(primary[at]!) && !demands[at]!.forthcoming,
+  ).length;
   return { instances, homeless };
 }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { failoverPlans } from '../allocate/failover-plans.ts';
 import { answerAsk } from '../answer-ask.ts';
+import { rebootPlan } from '../maintenance/reboot-plan.ts';
 import { buildTable, place } from '../model/table.ts';
 import { strandedBy } from '../redundancy/stranded.ts';
 import { smallCluster } from '../testing/small-cluster.ts';
@@ -102,4 +103,24 @@ test('the running penalty for missing devices equals the total after every move'
     place(table, move % 3, node, (node + 1) % 3);
     assert.equal(table.rules.penalty, totalPenalty(table.rules.rules));
   }
+});
+
+test('a rolling reboot fails a guest over to a spare device, and stops one that has none', () => {
+  const cluster = smallCluster({
+    nodes: [['a', gpus(2)], ['b', gpus(1)], ['c']],
+    instances: [
+      ['ml', 'a', { ...gpus(1), migratable: false }],
+      ['nas', 'a', { ...gpus(1, { tied_to: 'uuid-a' }), migratable: false }],
+    ],
+  });
+  const plan = rebootPlan(viewOf(cluster), {
+    nodes: ['uuid-a'],
+    together: false,
+    at_once: null,
+    offline: false,
+  });
+  const steps = plan.groups[0].steps.flatMap(({ action }) =>
+    action.instance ? `${action.kind} ${action.instance.name}` : [],
+  );
+  assert.deepEqual(steps.sort(), ['failover ml', 'failover ml', 'start nas', 'stop nas']);
 });

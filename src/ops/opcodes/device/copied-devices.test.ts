@@ -47,7 +47,10 @@ test('removing a device leaves the others at their addresses in the guest, and w
     await change(add('l4', { address: '41:00.0' })),
     /any free device of pool l4, so leave out the address/,
   );
-  assert.match(await change(add('l4', { count: 3 })), /needs 3 devices of pool l4, but node \S+ has 2 free/);
+  assert.match(
+    await change(add('l4', { count: 3 })),
+    /needs 3 devices of pool l4, but node \S+ has 2 for it/,
+  );
   assert.match(await change(add('t4')), /there is no device pool "t4"/);
   assert.match(await change(['remove', 5]), /has no device 5/);
 });

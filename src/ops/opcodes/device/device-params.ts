@@ -21,7 +21,7 @@ const request: Param<DeviceRequest> = {
   },
   read(value) {
     const { pool, count = 1, address, ...unknown } = isObject(value) ? value : {};
-    const is_count = Number.isInteger(count) && Number(count) >= 1 && Number(count) <= max_devices;
+    const is_count = Number.isInteger(count) && Number(count) >= 1;
     if (typeof pool !== 'string' || !is_count || Object.keys(unknown).length > 0) return undefined;
     if (address === undefined) return { pool, count: Number(count) };
     return typeof address === 'string' && count === 1 ? { pool, count, address } : undefined;

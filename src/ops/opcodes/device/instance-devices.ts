@@ -4,13 +4,15 @@ import type { StateView } from '../../../config/api.ts';
 import { device_syntax, readAddress, readDeviceName } from '../../../config/devices/addresses.ts';
 import { needDevicePool } from '../../../config/devices/commands.ts';
 import { max_devices } from '../../../config/devices/device-schemas.ts';
-import { holderOf, memberName, pinsMemory, tiedDevice } from '../../../config/devices/pools.ts';
+import { holderOf, memberName, pinsMemory, tiedDevice, whyTooFew } from '../../../config/devices/pools.ts';
 import { isPc } from '../../../config/hypervisors/kvm-values.ts';
 import { requireLevel } from '../../../config/levels.ts';
 import type { DeviceMember, DevicePool, Instance, InstanceDevice } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { shorten, wrongInput } from '../../params.ts';
+import { memberProblem } from '../../planning/device-view.ts';
+import { OpError } from '../../types.ts';
 import { clusterOf, needNode } from '../common/lookup.ts';
 import { asOpError, refuseEarly } from '../common/refusals.ts';
 import type { DeviceChange } from './device-params.ts';
@@ -71,9 +73,9 @@ export function changeDevices(
   return devices;
 }
 
-/** Gives each device of a tied pool that has no member yet a free one on the node. */
+/** Gives each device of a tied pool that has no member yet a free one, and prefers working ones. */
 export function tieDevices(
-  state: StateView,
+  { state, ports }: RunContext,
   wanted: readonly InstanceDevice[],
   node: string,
   instance: string,
@@ -84,7 +86,8 @@ export function tieDevices(
     if (!pool.is_tied || device.member !== undefined) return device;
     const isFree = (uuid: string): boolean =>
       !taken.has(uuid) && (holderOf(state, pool.name, uuid)?.uuid ?? instance) === instance;
-    const member = pool.members.find((each) => each.node === node && isFree(each.uuid));
+    const free = pool.members.filter((each) => each.node === node && isFree(each.uuid));
+    const member = free.find((each) => memberProblem(state, each, ports.live(node)) === null) ?? free[0];
     if (member === undefined)
       throw wrongInput(
         `node ${needNode(state, node).name} has no free device of pool ${pool.name}; add one to the pool, or move the instance to another node first`,
@@ -101,14 +104,17 @@ export function planPassed(
   changes: readonly DeviceChange[],
 ): { readonly devices: readonly InstanceDevice[] } | null {
   if (changes.length === 0) return null;
-  const devices = tieDevices(
-    ctx.state,
-    changeDevices(ctx.state, before, changes, owner.node),
-    owner.node,
-    uuid,
-  );
+  const devices = tieDevices(ctx, changeDevices(ctx.state, before, changes, owner.node), owner.node, uuid);
   refuseEarly(ctx, { type: 'instance-devices', time: ctx.wall(), uuid, devices });
   return { devices };
+}
+
+/** @throws OpError if other instances have taken the devices that an offline instance gave up */
+export function checkStillFree(state: StateView, instance: Instance): void {
+  for (const { pool } of instance.devices ?? []) {
+    const shortage = whyTooFew(state, instance, poolOf(state, pool));
+    if (shortage !== null) throw new OpError('OpPrereqError', shortage, 'insufficient_resources');
+  }
 }
 
 /** @throws OpError if the instance has devices, but its machine has no PCI bus for them */

@@ -3,6 +3,7 @@
  * the instance is already running.
  */
 
+import { hasDevices } from '../../../config/devices/pools.ts';
 import { halfWritten } from '../../../config/disks/overwrite.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { Params } from '../../../config/model.ts';
@@ -12,6 +13,7 @@ import { parentSource } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, params, parser, wrongInput } from '../../params.ts';
+import { admitChange } from '../../planning/admit-change.ts';
 import { admitStart } from '../../planning/pick-node.ts';
 import { toPower } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
@@ -105,8 +107,13 @@ export const instanceStartup: Opcode<StartupParams> = {
       checkTemporaryParams(ctx, found.uuid, given);
       // An instance that is marked as up already has its capacity reserved, so only a stopped one needs the
       // capacity check.
-      if (found.admin_state === 'down' && !found.node_offline)
-        await admitStart(ctx, needInstance(ctx.state, found.uuid), !bringsBack(ctx));
+      if (found.admin_state === 'down' && !found.node_offline) {
+        const [instance, is_new_load] = [needInstance(ctx.state, found.uuid), !bringsBack(ctx)];
+        // The next check leaves out the placement rules, which count the spare devices.
+        if (is_new_load && hasDevices(instance))
+          await admitChange(ctx, 'instances', { ...instance, admin_state: 'up' });
+        await admitStart(ctx, instance, is_new_load);
+      }
       const guard_changes =
         found.admin_state === 'down' && guardWouldChange(ctx.state, found.uuid, ctx.wall());
       return { ...found, guard_changes };

@@ -1,6 +1,6 @@
 /**
- * Moves, stops or skips instances with local disks when their node is drained, and restarts the stopped ones
- * when it is undrained.
+ * Moves, stops or skips instances with local disks or devices when their node is drained, and restarts the
+ * stopped ones when it is undrained.
  */
 import { isLocal } from '../../../config/disk-templates.ts';
 import type { OpInput } from '../../../config/model.ts';
@@ -9,7 +9,7 @@ import { runChild } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpCanceled } from '../../engine/op-result.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
-import { type LocalStep, restartRefusal } from '../../planning/evacuation.ts';
+import { type LocalStep, restartRefusal, usesItsNode } from '../../planning/evacuation.ts';
 import { goesDown } from '../../planning/going-down.ts';
 import { rememberHome } from '../../planning/home.ts';
 import { anyMoveOp, howItMoves } from '../../planning/move-op.ts';
@@ -50,8 +50,7 @@ export async function opsFor(
 ): Promise<readonly OpInput[]> {
   const { state } = ctx;
   const instance = state.get('instances', uuid);
-  if (instance?.owner.node !== drain.node.uuid || !isLocal(instance.disk_template) || action === 'skip')
-    return [];
+  if (instance?.owner.node !== drain.node.uuid || !usesItsNode(instance) || action === 'skip') return [];
   const how = howItMoves(clusterOf(state), instance);
   if (action === 'stop')
     return how === 'stays-down'
@@ -79,12 +78,12 @@ export async function drainLocal(
     const { instance, action } = step;
     const ops = await ctx.learn(`local-${at}`, () => (cancelWanted(ctx) ? null : opsFor(ctx, drain, step)));
     if (ops === null) throw new OpCanceled();
+    const found = ctx.state.get('instances', instance.uuid);
+    const has = found && !isLocal(found.disk_template) ? 'has a device of its host' : 'has local disks';
     if (action === 'skip')
-      await ctx.log(`instance ${instance.name} has local disks and stays on node ${node.name}`, 'warning');
+      await ctx.log(`instance ${instance.name} ${has} and stays on node ${node.name}`, 'warning');
     if (ops.length === 0) continue;
-    await ctx.log(
-      `${action === 'stop' ? 'stopping' : 'moving'} instance ${instance.name}, which has local disks`,
-    );
+    await ctx.log(`${action === 'stop' ? 'stopping' : 'moving'} instance ${instance.name}, which ${has}`);
     if (action === 'move')
       await ctx.commitNow(`local-home-${at}`, () =>
         rememberHome(ctx.state, instance.uuid, node.uuid, ctx.wall()),

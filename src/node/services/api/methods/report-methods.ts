@@ -5,7 +5,7 @@
  */
 
 import * as z from 'zod';
-import { isLocal, template_without_disks } from '../../../../config/disk-templates.ts';
+import { template_without_disks } from '../../../../config/disk-templates.ts';
 import { kindServes } from '../../../../config/storage/pool-kinds.ts';
 import { allPools } from '../../../../config/storage/pools.ts';
 import { findNamed } from '../../../../ops/engine/full-names.ts';
@@ -18,6 +18,7 @@ import {
   evacuationRefusal,
   local_actions,
   planEvacuation,
+  usesItsNode,
 } from '../../../../ops/planning/evacuation.ts';
 import { readLost } from '../../../../ops/planning/loss-query.ts';
 import { capacityPool, forHtools } from '../../../../ops/planning/pool-view.ts';
@@ -197,7 +198,7 @@ export const report_methods = {
       // These instances are stuck only because the caller has not said what to do with local disks.
       const needs_local_disks = (local_disks ? [] : plan.stuck).flatMap(({ instance }) => {
         const found = member.state.get('instances', instance.uuid);
-        return found && isLocal(found.disk_template) ? found.name : [];
+        return found && usesItsNode(found) ? found.name : [];
       });
       const wishes = { to: ask.to, allow_restart, early_release, drain: local_disks !== undefined };
       const checked = await withPreview(member, ctx, (preview) => checkEvacuation(preview, plan, wishes));

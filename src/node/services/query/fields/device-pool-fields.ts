@@ -1,7 +1,7 @@
 /** The query fields of device pools, and of the devices that instances have. */
 
 import { memberName, usersOf } from '../../../../config/devices/pools.ts';
-import type { DevicePool, Instance } from '../../../../config/model.ts';
+import type { DevicePool, Instance, InstanceDevice } from '../../../../config/model.ts';
 import { freeDevices, memberProblem } from '../../../../ops/planning/device-view.ts';
 import type { QueryContext } from '../context.ts';
 import { type Field, field, itemFields } from '../field.ts';
@@ -55,10 +55,19 @@ export const device_pool_resource: Resource = createResource({
   names: ({ name, uuid }) => [name, uuid],
 });
 
+/** Returns the devices that the instance's guest has now, or null if it has no guest. */
+export function heldDevices(
+  { state, guestsOf }: QueryContext,
+  { uuid, owner }: Instance,
+): readonly { readonly pool: string; readonly address: string | null }[] | null {
+  const guest = guestsOf(uuid).find(({ node }) => node === owner.node)?.guest;
+  return guest ? devicesOf({ state }, { devices: guest.devices }) : null;
+}
+
 /** `address` is that of the device to which the instance is tied, and otherwise null. */
 export function devicesOf(
-  { state }: QueryContext,
-  { devices = [] }: Instance,
+  { state }: Pick<QueryContext, 'state'>,
+  { devices = [] }: { readonly devices?: readonly Pick<InstanceDevice, 'pool' | 'member'>[] | undefined },
 ): readonly { readonly pool: string; readonly address: string | null }[] {
   return devices.map(({ pool, member }) => {
     const tie = state.get('device_pools', pool)?.members.find(({ uuid }) => uuid === member);

@@ -26,7 +26,7 @@ import { guest_detail_fields, reportedAddress } from '../guest-details.ts';
 import { InstanceRow } from '../instance-row.ts';
 import { createResource, type Resource } from '../resource.ts';
 import { device_fields } from './device-fields.ts';
-import { devicesOf } from './device-pool-fields.ts';
+import { devicesOf, heldDevices } from './device-pool-fields.ts';
 import { parameterFields } from './parameter-fields.ts';
 import { projectField } from './project-fields.ts';
 import { protection_fields } from './protection-fields.ts';
@@ -377,6 +377,14 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'other',
     'Passed devices, each with its pool and, if the instance is tied to it, its address',
     ({ context, instance }) => devicesOf(context, instance),
+  ),
+  field(
+    'oper_devices',
+    'OperDevices',
+    'other',
+    'The devices that its running guest has, each with its pool and its address',
+    ({ context, instance }) => heldDevices(context, instance),
+    live,
   ),
   field(
     'site_role',

@@ -230,7 +230,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
       ...born,
       disks: disks.map((disk) => disk.uuid),
       tags,
-      ...(passed_through && { devices: tieDevices(state, asked_devices, node.uuid, uuid) }),
+      ...(passed_through && { devices: tieDevices(ctx, asked_devices, node.uuid, uuid) }),
       ...(given.identify_defaults
         ? withoutDefaults(cluster, { ...own, osparams: given.osparams, nics })
         : {}),
