@@ -214,3 +214,20 @@ test('a host remembers that a start found no device, until one is free', async (
   await devices.checkAgain(instance('c'));
   assert.deepEqual(refused(), [false, false]);
 });
+
+test('a host tells its driver the port to which a USB device of a pool has moved', async (t) => {
+  const ports = [];
+  const driver = {
+    list: async () => [identity('usb-1-2', 'A'), identity(first)],
+    whyNeeded: async (_device, { usb_devices }) => {
+      ports.push(...usb_devices);
+      return null;
+    },
+  };
+  const { state, devices } = host(t, { driver });
+  const members = [{ ...identity('usb-1-1', 'A'), uuid: 'stick', node: 'node-1' }];
+  const pool = { uuid: 'pool-2', name: 'stick', kind: 'usb', is_tied: true, members };
+  accept(state, { type: 'device-pool-add', time: 1, pool });
+  await devices.list([first]);
+  assert.deepEqual([ports.includes('usb-1-2'), ports.includes('usb-1-1')], [true, false]);
+});

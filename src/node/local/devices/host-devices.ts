@@ -65,6 +65,8 @@ export class HostDevices {
   readonly #bound = new Map<string, OwnMember>();
   /** The epochs of the instances whose last start found no device. */
   readonly #refused = new Map<string, number>();
+  /** Where the members were last found. A USB device may have left its own port. */
+  #places: readonly string[] = [];
   #report: DeviceReport = {};
   #seen: readonly unknown[] | undefined;
 
@@ -187,7 +189,7 @@ export class HostDevices {
     if (!keeper_fences_devices) return old_keeper;
     if (!device.is_bound)
       return await driver
-        .whyNeeded(device, hostStorage(state, node_uuid))
+        .whyNeeded(device, { ...hostStorage(state, node_uuid), usb_devices: this.#places })
         .catch((error: Error) => `the host cannot tell whether it needs it: ${error.message.slice(0, 300)}`);
     return (await driver.isBusy(device)) ? 'another process has it open; stop that process' : null;
   }
@@ -198,6 +200,7 @@ export class HostDevices {
     const members = this.#members();
     const holders = await this.#holders();
     const found = findMembers(members, await driver.list(members.map(({ address }) => address)));
+    this.#places = [...found.values()].flatMap((match) => (typeof match === 'string' ? [] : match.address));
     const examined: Examined[] = [];
     for (const member of members) {
       const match = found.get(member.uuid)!;

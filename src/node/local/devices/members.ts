@@ -21,7 +21,6 @@ export function hostStorage(state: StateView, node: string): HostStorage {
   const on_lvm = nodePools(state, node).filter(({ kind }) => kind === 'vg' || kind === 'thin');
   const adopted = state.list('disks').filter(({ dev_type }) => templateOf(dev_type).adoption === 'only');
   return {
-    usb_devices: ownMembers(state, node).flatMap(({ address }) => (kindOf(address) === 'usb' ? address : [])),
     volume_groups: on_lvm.map(({ location }) => location.split('/')[0]!),
     block_devices: adopted.map(({ logical_id }) => String(logical_id[1])),
   };

@@ -11,7 +11,7 @@ import type { StateView } from '../../../config/api.ts';
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
 import { waysBack } from '../../../config/copies/return-to-former.ts';
 import { secondaryRefusal } from '../../../config/copies/secondary.ts';
-import { whyTied } from '../../../config/devices/pools.ts';
+import { tiedDevice, whyTied } from '../../../config/devices/pools.ts';
 import { isLocal, usesDiskGate } from '../../../config/disk-templates.ts';
 import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
 import { recordedDifference } from '../../../config/disks/comparisons.ts';
@@ -64,9 +64,9 @@ export function whyRemarks(state: StateView, instance: Instance, time: number): 
     lines.push(
       'the watcher is paused: instances are not restarted automatically (to resume: skein repair resume)',
     );
-  // Give this advice only if the disks are not local. With local disks, neither a restart of the instance nor
+  // With local disks or a tied device, this advice would not help: neither a restart of the instance nor
   // a confirmation that its node is off lets it fail over.
-  if (!instance.guarded && !isLocal(instance.disk_template)) {
+  if (!instance.guarded && !isLocal(instance.disk_template) && !tiedDevice(instance)) {
     const away = node !== undefined && node.health === 'lost' && node.word === undefined;
     lines.push(
       away
