@@ -53,7 +53,7 @@ export async function drainCommand(
   const status = await submitJobs(session, [[drainOp(name, options)]], submit);
   if (status === exit_status.ok)
     session.terminal.err(
-      `node ${node} is drained; to undo this and move its instances back: skein node undrain ${node}\n`,
+      `node ${node} is drained; to undo this and move its instances back: skein node undrain ${options.allowRestart ? '--allow-restart ' : ''}${node}\n`,
     );
   return status;
 }

@@ -191,8 +191,8 @@ async function launch(
   boot: Boot,
 ): Promise<void> {
   const { instance, helper, with_nics, signal, check } = boot;
-  await world.devices.checkAgain(helper ? { ...instance, devices: [] } : instance);
   await world.captures.awaitEnd(instance);
+  await world.devices.checkAgain(helper ? { ...instance, devices: [] } : instance);
   if (hasClients(instance)) await evictClients(world, instance, signal);
   const paths = await diskPaths(world, instance);
   const driver = hypervisorOf(world.drivers, instance.hypervisor);

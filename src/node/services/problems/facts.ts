@@ -1,5 +1,6 @@
 /** The facts in which the catalogue finds problems, and basic queries on them. Pure. */
 import type { StateView } from '../../../config/api.ts';
+import { isLostTooOften } from '../../../config/ha/losses.ts';
 import { isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
 import type { Cluster, Instance, Job, Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
@@ -105,8 +106,10 @@ export const awaitsReports = (facts: Facts): boolean =>
 export const neededVoters = ({ voters }: Facts): number => Math.floor(voters.length / 2) + 1;
 
 /** Returns whether an administrator has taken the node out of service, so that its absence is expected. */
-export function isInMaintenance({ state }: Facts, node: Node): boolean {
+export function isInMaintenance({ state, cluster }: Facts, node: Node): boolean {
   if (node.offline || isPlannedDown(node)) return true;
+  // Skein itself drains a node that keeps failing.
+  if (isLostTooOften(node, cluster.ha)) return false;
   return node.drained && !state.find('instances', `owner ${node.uuid}`).some(shouldRun);
 }
 

@@ -127,6 +127,14 @@ const cases: readonly (readonly [string, Scene, ...string[]])[] = [
     'node-lost n4 critical 0',
     'instance-down web critical 5',
   ],
+  [
+    'a node that was drained because it keeps failing',
+    {
+      nodes: { n4: { ...lost, drained: true, losses: [1, 2, 3] } },
+      cluster: { ha: { drain_after_losses: 3 } },
+    },
+    'node-lost n4 critical 0',
+  ],
   ['an offline node', { nodes: { n4: { ...lost, offline: true } } }],
   [
     'a degraded node',

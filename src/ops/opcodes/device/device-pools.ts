@@ -4,7 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import { device_syntax, kindOf, readDeviceName } from '../../../config/devices/addresses.ts';
 import { needDevicePool } from '../../../config/devices/commands.ts';
 import { max_members, poolName } from '../../../config/devices/device-schemas.ts';
-import { memberName, whyWithdrawn } from '../../../config/devices/pools.ts';
+import { memberName, usersOf, whyTooFew, whyWithdrawn } from '../../../config/devices/pools.ts';
 import { requireLevel } from '../../../config/levels.ts';
 import type { DeviceMember, DevicePool, LockRequest } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -275,6 +275,14 @@ export const devicePoolSetParams: Opcode<ReturnType<typeof parseChange>> = {
       return { type: 'device-pool-set', time, name: pool_name, add: stored(found), remove: gone };
     });
     ctx.pointOfNoReturn();
+    // This is no refusal, because a broken device must be able to leave its pool.
+    const shortages = await ctx.learn('shortages', () =>
+      (remove.length > 0 ? usersOf(ctx.state, pool_name) : [])
+        .filter(({ admin_state }) => admin_state !== 'offline')
+        .flatMap((user) => whyTooFew(ctx.state, user, needPool()) ?? [])
+        .slice(0, 20),
+    );
+    for (const shortage of shortages) await ctx.log(shortage, 'warning');
     await reportAdded(ctx, pool_name, stored(found));
     return null;
   },

@@ -114,3 +114,11 @@ test('an offline instance does not come online while another one has its device'
   world.apply({ type: 'instance-devices', time: 1, uuid: world.addInstance('other'), devices });
   assert.match(String(await run('OP_INSTANCE_SET_PARAMS', { offline: false })), /node n1 has 0 for it/);
 });
+
+test('removing the device that a stopped instance needs gives a warning', async (t) => {
+  const { world, addDevice, log } = withPool(t, false, [memberOn(1, 41), memberOn(2, 41)], { up: false });
+  await addDevice();
+  const remove_devices = ['n1:0000:41:00.0'];
+  await runOp(world, { OP_ID: 'OP_DEVICE_POOL_SET_PARAMS', pool_name: 'cards', remove_devices });
+  assert.match(log(), /instance web needs 1 device of pool cards, but node n1 has 0 for it/);
+});
