@@ -57,9 +57,14 @@ export class Disaster {
     this.#lost = [...others.slice(0, count), ...learners];
     // The hosts fail either all at once, or one after the other while the rest keep running.
     const spread_ms = knobs.maybe(0.5, () => knobs.range(10, 5_000), 0);
-    for (const { name } of this.#lost)
+    const struck: SimHost[] = [];
+    for (const host of this.#lost)
       acts.after(knobs.range(0, spread_ms), () => {
-        acts.perform({ do: this.#come_back ? 'power-off' : 'lose', host: name });
+        // If the end of the run has switched the first hosts on again, the majority survives, and no recovery
+        // would switch the others on.
+        if (struck.some(({ power }) => power)) return;
+        struck.push(host);
+        acts.perform({ do: this.#come_back ? 'power-off' : 'lose', host: host.name });
       });
     cluster.marks.hit('fault: majority lost for good');
     acts.after(spread_ms + knobs.range(5_000, 40_000), () => this.#tend());
