@@ -98,10 +98,17 @@ export class CopyFaults {
         // too. That needs `force` if guests of that node cannot fail over.
         const is_gone = cluster.hosts.some((host) => host.name === other && host.lost);
         const offline = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: other ?? '', offline: true, force: true };
+        // The last master candidate cannot be marked offline, so the guest's own node becomes one first.
+        const has_candidate = state.list('nodes').some((one) => one.master_candidate && one.name !== other);
+        const promote = {
+          OP_ID: 'OP_NODE_SET_PARAMS',
+          node_uuid: instance.owner.node,
+          master_candidate: true,
+        };
         acts.perform({
           do: 'submit',
           request: `own-copy-${name}-${acts.now_ms}`,
-          ops: [is_gone ? offline : keep],
+          ops: is_gone ? [...(has_candidate ? [] : [promote]), offline] : [keep],
         });
       }
       const sound = soundNodeIn(state, instance);
