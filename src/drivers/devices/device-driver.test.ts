@@ -168,7 +168,7 @@ test('the path of a device names its bridges, but no bus number that another car
   assert.equal((await host.driver.list(['0000:03:00.0']))[0].path, '00/1c.4/00.0');
 });
 
-test('a device that the configuration of its host has bound is told from one that Skein has bound', async (t) => {
+test('the driver reports whether the host or Skein has bound a device to vfio-pci', async (t) => {
   const host = fakeHost(t);
   const driver = `sys/devices/${gpu}/driver`;
   for (const file of [`sys/devices/${gpu}/driver_override`, 'sys/bus/pci/drivers_probe']) host.write(file);

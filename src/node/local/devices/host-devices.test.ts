@@ -40,6 +40,15 @@ function host(t, changes = {}) {
       if (broken.has(address) && verb === 'reset') throw new Error('no answer');
       present.find((one) => one.address === address).is_bound = is_bound;
     };
+  const driver = {
+    list: async () => structuredClone(present),
+    whyNeeded: async ({ address }) => (needed.has(address) ? 'it is an uplink' : null),
+    isBusy: async () => false,
+    answers: async ({ address }) => !broken.has(address),
+    bind: act('bind', true),
+    reset: act('reset', true),
+    release: act('release', false),
+  };
   const env = createTestEnv();
   const devices = new HostDevices({
     env,
@@ -48,15 +57,7 @@ function host(t, changes = {}) {
     boot: 1,
     keeper_fences_devices: true,
     hypervisors: new Map([['fake', { list: async () => [...guests] }]]),
-    driver: {
-      list: async () => structuredClone(present),
-      whyNeeded: async ({ address }) => (needed.has(address) ? 'it is an uplink' : null),
-      isBusy: async () => false,
-      answers: async ({ address }) => !broken.has(address),
-      bind: act('bind', true),
-      reset: act('reset', true),
-      release: act('release', false),
-    },
+    driver,
     isCurrent: () => true,
     propose: async (command) => void accept(state, command),
     changed: () => undefined,
@@ -75,7 +76,7 @@ function host(t, changes = {}) {
     await env.advance(10_000);
     return devices.report().devices;
   }
-  return { state, devices, present, guests, acts, broken, needed, start, tend };
+  return { state, devices, driver, present, guests, acts, broken, needed, start, tend };
 }
 
 test('guests that start at the same time get different devices, and a third gets none', async (t) => {
@@ -230,4 +231,70 @@ test('a host tells its driver the port to which a USB device of a pool has moved
   accept(state, { type: 'device-pool-add', time: 1, pool });
   await devices.list([first]);
   assert.deepEqual([ports.includes('usb-1-2'), ports.includes('usb-1-1')], [true, false]);
+});
+
+/** Makes the driver's next call of `verb` hang until the returned function is called. */
+function hang(driver, verb) {
+  const { promise, resolve } = Promise.withResolvers();
+  const act = driver[verb];
+  driver[verb] = async (...args) => {
+    driver[verb] = act;
+    await promise;
+    return act(...args);
+  };
+  return resolve;
+}
+
+test('a device is not bound if the host has come to need it while another one was being reset', async (t) => {
+  for (const how of ['check', 'start']) {
+    const { devices, driver, needed, acts, tend } = host(t);
+    const resume = hang(driver, 'reset');
+    const [one] = instance('a').devices;
+    const two = { ...instance('a'), devices: [one, { ...one, ordinal: 1 }] };
+    const done = how === 'check' ? tend() : assert.rejects(devices.lend(two, assert.fail), /it is an uplink/);
+    await settled();
+    needed.add(second);
+    resume();
+    await done;
+    await settled();
+    assert.ok(!acts.includes(`bind ${second}`), how);
+  }
+});
+
+test('a start does not wait until all other devices of the host are reset', async (t) => {
+  const { driver, acts, start, tend } = host(t);
+  const resume = hang(driver, 'reset');
+  await tend();
+  const started = start('a');
+  resume();
+  assert.equal(await started, first);
+  assert.deepEqual(acts.slice(0, 3), [`bind ${first}`, `reset ${first}`, `reset ${first}`]);
+});
+
+test('a start does not wait until the cluster has recorded the withdrawal of a device', async (t) => {
+  const { broken, start, tend, guests } = host(t, { propose: () => new Promise(() => undefined) });
+  broken.add(first);
+  await tend();
+  void start('a');
+  for (let turn = 0; turn < 3; turn++) await settled();
+  assert.equal(guests.length, 1);
+});
+
+test('a start goes before waiting requests for the list of devices, whose number is limited', async (t) => {
+  const { devices, driver } = host(t);
+  const resume = hang(driver, 'list');
+  let listed = 0;
+  const lists = Array.from({ length: 16 }, () => devices.list().then(() => listed++));
+  const one_more = assert.rejects(devices.list(), /try again/);
+  await settled();
+  const started = devices.lend(instance('a'), async () => listed);
+  resume();
+  assert.equal(await started, 1);
+  await Promise.all([...lists, one_more]);
+});
+
+test('a host forgets the refused start of an instance that was removed', async (t) => {
+  const { devices, start } = host(t, { keeper_fences_devices: false });
+  for (const uuid of ['a', 'b']) await assert.rejects(start(uuid));
+  assert.equal(devices.wasRefused(instance('a')), false);
 });

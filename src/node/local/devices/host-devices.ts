@@ -14,7 +14,7 @@ import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/ty
 import type { DeviceReport, ListedDevice } from '../../../ops/verbs/device-verbs.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { startTask, type Task } from '../../../runtime/task.ts';
-import { createTurns } from '../../../runtime/turns.ts';
+import { createQueue } from '../../../runtime/turns.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import { findMembers, hasTwin, hostStorage, type OwnMember, ownMembers } from './members.ts';
 
@@ -48,12 +48,15 @@ interface Examined {
 }
 
 const every_ms = 10_000;
+const max_waiting_lists = 16;
 const old_keeper =
   "the host's keeper is from a release that cannot fence such guests; drain the node and restart skeind there";
 
 export class HostDevices {
   readonly #deps: HostDevicesDeps;
-  readonly #turns = createTurns();
+  /** Has at most one step of the periodic check and one list, so that a start never waits long for them. */
+  readonly #turns = createQueue();
+  readonly #lists = createQueue();
   readonly #task: Task;
   /** The instance that is starting with each member, by their UUIDs. */
   readonly #starting = new Map<string, string>();
@@ -76,7 +79,7 @@ export class HostDevices {
       first_ms: null,
       every_ms: () => (this.#bound.size + this.#members().length > 0 ? every_ms : null),
       on_failure: ['warn', 'cannot check the devices for guests'],
-      run: () => this.#inTurn(() => this.#tend()),
+      run: () => this.#tend(),
     });
   }
 
@@ -102,31 +105,37 @@ export class HostDevices {
   }
 
   /** Resolves with the host's devices, or those with these addresses, whether they are in a pool or not. */
-  list(addresses?: readonly string[]): Promise<readonly ListedDevice[]> {
-    return this.#inTurn(async () => {
-      const examined = await this.#examine();
-      const listed: ListedDevice[] = [];
-      const all = await this.#deps.driver.list();
-      for (const device of all) {
-        if (addresses?.includes(device.address) === false) continue;
-        const own = examined.find((one) => one.device?.functions.some((f) => f.address === device.address));
-        const is_lent = own && (own.holder !== undefined || this.#starting.has(own.member.uuid));
-        const problem = is_lent ? null : await this.#whyUnfit(device);
-        const { file: _file, problem: _problem, serial, ...shown } = device;
-        listed.push({
-          ...shown,
-          ...(serial && !hasTwin(device, all) && { serial }),
-          member: own?.member.uuid ?? null,
-          problem,
-        });
-      }
-      return listed;
-    });
+  async list(addresses?: readonly string[]): Promise<readonly ListedDevice[]> {
+    if (this.#lists.size() >= max_waiting_lists)
+      throw new Error(
+        `${max_waiting_lists} requests are already waiting for the list of devices; try again later`,
+      );
+    return await this.#lists.take(() => this.#turns.take(() => this.#list(addresses)));
+  }
+
+  async #list(addresses?: readonly string[]): Promise<readonly ListedDevice[]> {
+    const examined = await this.#examine();
+    const listed: ListedDevice[] = [];
+    const all = await this.#deps.driver.list();
+    for (const device of all) {
+      if (addresses?.includes(device.address) === false) continue;
+      const own = examined.find((one) => one.device?.functions.some((f) => f.address === device.address));
+      const is_lent = own && (own.holder !== undefined || this.#starting.has(own.member.uuid));
+      const problem = is_lent ? null : await this.#whyUnfit(device);
+      const { file: _file, problem: _problem, serial, ...shown } = device;
+      listed.push({
+        ...shown,
+        ...(serial && !hasTwin(device, all) && { serial }),
+        member: own?.member.uuid ?? null,
+        problem,
+      });
+    }
+    return listed;
   }
 
   /** @throws Error if the instance would not get these devices now. Those that it has count as free. */
   check(instance: string, wanted: readonly InstanceDevice[]): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#turns.take(async () => {
       const free = await this.#examine();
       for (const device of wanted) free.splice(free.indexOf(this.#choose(free, device, instance)), 1);
     });
@@ -156,18 +165,14 @@ export class HostDevices {
   ): Promise<T> {
     const taken: string[] = [];
     try {
-      return await start(await this.#inTurn(() => this.#take(instance, taken)));
+      return await start(await this.#turns.take(() => this.#take(instance, taken)));
     } finally {
       // This waits for a turn, so that no examination sees neither the reservation nor the guest.
-      void this.#inTurn(async () => {
+      void this.#turns.take(async () => {
         for (const member of taken) this.#starting.delete(member);
       });
       this.#task.wake();
     }
-  }
-
-  #inTurn<T>(act: () => Promise<T>): Promise<T> {
-    return this.#turns.take('devices', act);
   }
 
   #members(): readonly OwnMember[] {
@@ -194,15 +199,15 @@ export class HostDevices {
     return (await driver.isBusy(device)) ? 'another process has it open; stop that process' : null;
   }
 
-  /** Finds the device and the guest of each member. It changes nothing. */
-  async #examine(): Promise<Examined[]> {
+  /** Finds the device and the guest of each member, or of the one with this UUID. It changes nothing. */
+  async #examine(only?: string): Promise<Examined[]> {
     const { driver, state } = this.#deps;
     const members = this.#members();
     const holders = await this.#holders();
     const found = findMembers(members, await driver.list(members.map(({ address }) => address)));
     this.#places = [...found.values()].flatMap((match) => (typeof match === 'string' ? [] : match.address));
     const examined: Examined[] = [];
-    for (const member of members) {
+    for (const member of members.filter(({ uuid }) => uuid === (only ?? uuid))) {
       const match = found.get(member.uuid)!;
       const device = typeof match === 'string' ? undefined : match;
       // A guest keeps a device that has left its pool and was added again as another member.
@@ -239,6 +244,8 @@ export class HostDevices {
     // A start that is repeated, or that resumes a paused guest, must not reset that guest's devices.
     const guests = (await this.#deps.hypervisors.get(hypervisor)?.list()) ?? [];
     if (guests.some((guest) => guest.uuid === uuid && guest.epoch === owner.epoch)) return null;
+    for (const other of this.#refused.keys())
+      if (this.#deps.state.get('instances', other) === undefined) this.#refused.delete(other);
     this.#refused.set(uuid, owner.epoch);
     const free = await this.#examine();
     const passed: PassedDevice[] = [];
@@ -260,11 +267,14 @@ export class HostDevices {
     return passed;
   }
 
-  /** Binds and resets a free device. If that fails, it is withdrawn and gets a `problem`. */
+  /** Binds and resets a free device. If that is not possible, the device gets a `problem`. */
   async #makeReady(one: Examined): Promise<void> {
     const { driver, env } = this.#deps;
     const { member } = one;
     const device = one.device!;
+    // The host may have begun to use the device while others were bound and reset.
+    if (!device.is_bound) one.problem = await this.#whyUnfit(device);
+    if (one.problem !== null) return;
     let step = 'it could not be taken from the host';
     try {
       this.#bound.set(member.uuid, member);
@@ -290,29 +300,47 @@ export class HostDevices {
     return problem;
   }
 
+  #isFree({ member, holder, problem }: Examined): boolean {
+    return problem === null && holder === undefined && !this.#starting.has(member.uuid);
+  }
+
+  async #tendMember(one: Examined, report: Record<string, string | null>): Promise<void> {
+    const { member, holder, device } = one;
+    if (one.problem === null && holder) {
+      this.#bound.set(member.uuid, member);
+      one.problem = await this.#tendHeld(one).catch((error: Error) => error.message.slice(0, 300));
+    } else if (this.#isFree(one)) {
+      // An outdated configuration must not take a device from the host.
+      if (!device!.is_bound && !this.#deps.isCurrent()) return;
+      await this.#makeReady(one);
+    }
+    report[member.uuid] = one.problem;
+  }
+
   async #tend(): Promise<void> {
     const { isCurrent, changed } = this.#deps;
     const report: Record<string, string | null> = {};
+    const unready: string[] = [];
     try {
-      for (const one of await this.#examine()) {
-        const { member, holder, device } = one;
-        if (one.problem === null && holder) {
-          this.#bound.set(member.uuid, member);
-          one.problem = await this.#tendHeld(one).catch((error: Error) => error.message.slice(0, 300));
-        } else if (one.problem === null && !this.#starting.has(member.uuid)) {
-          // An outdated configuration must not take a device from the host.
-          if (!device!.is_bound && !isCurrent()) continue;
-          await this.#makeReady(one);
+      await this.#turns.take(async () => {
+        for (const one of await this.#examine()) {
+          const is_ready = one.device?.is_bound && this.#clean.has(one.member.uuid);
+          if (this.#isFree(one) && !is_ready) unready.push(one.member.uuid);
+          else await this.#tendMember(one, report);
         }
-        report[member.uuid] = one.problem;
-      }
+      });
+      // Binding and resetting a device can take many seconds, so starts may go between two devices.
+      for (const uuid of unready)
+        await this.#turns.take(async () => {
+          for (const one of await this.#examine(uuid)) await this.#tendMember(one, report);
+        });
     } finally {
       const is_news = !sameData(report, this.#report);
       this.#report = report;
       if (is_news) changed();
     }
     if (!isCurrent()) return;
-    await this.#giveBack();
+    await this.#turns.take(() => this.#giveBack());
     await this.#recordWithdrawals();
   }
 
