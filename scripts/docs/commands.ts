@@ -66,25 +66,53 @@ function parameterTable(list: readonly Parameter[]): string {
   return rows.length === 0 ? '' : table(['Argument or option', 'Meaning'], rows);
 }
 
-/** @param common_keys has the key of each common option. */
-function sections(
-  command: Command,
-  path: readonly string[],
-  common_keys: ReadonlySet<string>,
-): readonly string[] {
+/** The heading of the section that describes each option, by the option's key. */
+type Homes = ReadonlyMap<string, string>;
+
+const common_heading = 'Common options';
+
+const headingOf = (command: Command): string =>
+  command.parent ? `${headingOf(command.parent)} ${command.name()}` : command.name();
+
+/** An option that is not common is described at the command with the most options that has it. */
+function homesOf(program: Command, common: readonly Parameter[]): Homes {
+  const largest_last = commandsBelow(program)
+    .toSorted((a, b) => b.options.length - a.options.length)
+    .toReversed();
+  const homesAt = (heading: string, list: readonly Parameter[]): (readonly [string, string])[] =>
+    list.filter(flagOf).map((option) => [keyOf(option), heading]);
+  return new Map([
+    ...largest_last.flatMap((command) => homesAt(headingOf(command), parameters(command))),
+    ...homesAt(common_heading, common),
+  ]);
+}
+
+/** A link for a single option would be no shorter than its description. */
+const isWorthLink = (heading: string, options: readonly Parameter[]): boolean =>
+  heading === common_heading || options.length > 1;
+
+function linkLine(heading: string, options: readonly Parameter[]): string {
+  const link = `[${heading}](#${heading.toLowerCase().replaceAll(' ', '-')})`;
+  const flags = options.map((option) => code(flagOf(option)!)).join(', ');
+  return `${heading === common_heading ? link : `As for ${link}`}: ${flags}`;
+}
+
+function sections(command: Command, homes: Homes): readonly string[] {
   const below = subcommands(command);
-  const isCommon = (parameter: Parameter): boolean => common_keys.has(keyOf(parameter));
-  const all = parameters(command);
-  const common_flags = all.filter(isCommon).map((each) => code(flagOf(each)!));
+  const heading = headingOf(command);
+  const all = parameters(command).filter(([, description]) => description !== '');
+  const elsewhere = [...Map.groupBy(all, (each) => homes.get(keyOf(each)) ?? heading)].filter(
+    ([home, options]) => home !== heading && isWorthLink(home, options),
+  );
   const examples = examplesOf(command).flatMap(({ line, note }) => (note ? [`# ${note}`, line] : [line]));
   return [
-    `${'#'.repeat(path.length)} ${path.join(' ')}`,
+    `${'#'.repeat(heading.split(' ').length)} ${heading}`,
     sentence(command.description()),
     below.length === 0 ? `Usage: ${code(command.createHelp().commandUsage(command))}` : '',
-    parameterTable(all.filter((each) => !isCommon(each))),
-    common_flags.length === 0 ? '' : `[Common options](#common-options): ${common_flags.join(', ')}`,
+    parameterTable(all.filter((each) => !elsewhere.some(([, options]) => options.includes(each)))),
+    ...elsewhere.map(([home, options]) => linkLine(home, options)),
     examples.length === 0 ? '' : ['```sh', ...examples, '```'].join('\n'),
-    ...below.flatMap((child) => sections(child, [...path, child.name()], common_keys)),
+    ...below.flatMap((child) => sections(child, homes)),
   ];
 }
 
@@ -92,14 +120,14 @@ export async function commandsPage(): Promise<string> {
   const program = await wholeProgram();
   const groups = subcommands(program);
   const common = commonOptions(program);
-  const common_keys = new Set(common.map(keyOf));
+  const homes = homesOf(program, common);
   return page('Commands', [
     groups.map((group) => `[${group.name()}](#skein-${group.name()})`).join(', '),
     'Every command takes these options. See also the [exit codes](exit-codes.md).',
     parameterTable(parameters(program)),
-    '## Common options',
+    `## ${common_heading}`,
     'Many commands share these options. Each command below names those that it takes.',
     parameterTable(common),
-    ...groups.flatMap((group) => sections(group, ['skein', group.name()], common_keys)),
+    ...groups.flatMap((group) => sections(group, homes)),
   ]);
 }

@@ -30,7 +30,7 @@ function assertNamed(page: string, names: readonly string[]): void {
   assert.deepEqual(missing, []);
 }
 
-test('the command reference describes each option, at its command or as a common option', async () => {
+test('the command reference describes each option, at its command or at a section that it links to', async () => {
   const sections = new Map(
     (await commandsPage())
       .split(/^##+ /m)
@@ -38,14 +38,19 @@ test('the command reference describes each option, at its command or as a common
       .map(([heading, ...lines]) => [heading, lines]),
   );
   const rowsOf = (lines: readonly string[]) => lines.filter((line) => line.startsWith('| `'));
-  const common_rows = rowsOf(sections.get('Common options')!);
   function check(command: Command, path: string): void {
     const lines = sections.get(path)!;
-    const named = matchesIn(lines.find((line) => line.startsWith('[Common options]')) ?? '', /`([^`]+)`/g);
-    const named_rows = named.flatMap((flag) =>
-      common_rows.filter((row) => row.split('`')[1]!.split(/,? /).includes(flag)),
-    );
-    const expected = parameters(command).map(([term, description]) => [code(term), prose(description)]);
+    const named_rows = lines.flatMap((line) => {
+      const home = /^(?:As for )?\[(.+?)\]\(#.+\): `/.exec(line)?.[1];
+      if (home === undefined) return [];
+      return matchesIn(line, /`([^`]+)`/g).flatMap((flag) =>
+        rowsOf(sections.get(home)!).filter((row) => row.split('`')[1]!.split(/,? /).includes(flag)),
+      );
+    });
+    // The usage line names an argument that has no description.
+    const expected = parameters(command)
+      .filter(([term, description]) => term.startsWith('-') || description !== '')
+      .map(([term, description]) => [code(term), prose(description)]);
     assert.deepEqual(
       [...rowsOf(lines), ...named_rows].sort(),
       rowsOf(table([], expected).split('\n')).sort(),

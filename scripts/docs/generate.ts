@@ -5,7 +5,6 @@
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { type ReasonRow, reasons } from '../../src/errors/reasons.ts';
-import { resources as queries } from '../../src/node/services/query/fields/index.ts';
 import { resources as routes } from '../../src/node/services/rapi/resources.ts';
 import { commandsPage } from './commands.ts';
 import { code, page, prose, table, withBlock } from './markdown.ts';
@@ -13,25 +12,9 @@ import { metricsPage } from './metrics.ts';
 import { clusterParametersPage, hypervisorParametersPage } from './parameters.ts';
 import { portsTable } from './ports.ts';
 import { catalogueSource, problemsTable } from './problems.ts';
+import { queryFieldsPage } from './query-fields.ts';
 import { sourceTree } from './source-tree.ts';
 import { terraformPage } from './terraform.ts';
-
-function queryFieldsPage(): string {
-  return page('Query fields', [
-    'Use these fields with `-o` and `--filter` of the list commands, and with `/2/query` of the [remote API](remote-api.md). ' +
-      'A field with `N` in its name exists for each disk or NIC, counted from 0.',
-    ...Object.entries(queries).flatMap(([kind, { fields }]) => {
-      const rows = [...fields.values()]
-        .filter(({ name }) => !/\/[1-9]\d*$/.test(name))
-        .map(({ name, kind, doc }) =>
-          name.endsWith('/0')
-            ? [code(name.replace(/0$/, 'N')), kind, prose(doc.replace('1st', 'Nth'))]
-            : [code(name), kind, prose(doc)],
-        );
-      return [`## ${kind}`, table(['Field', 'Type', 'Meaning'], rows)];
-    }),
-  ]);
-}
 
 function apiRoutesPage(): string {
   return page('API routes', [

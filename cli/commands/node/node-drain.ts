@@ -28,7 +28,7 @@ export function describeDrain(command: Command): Command {
     .addOption(
       new Option(
         '--local-disks <action>',
-        'move instances with local disks together with their disks, stop them until `undrain`, or skip them',
+        'move instances with local disks together with their disks, stop them until `undrain`, or skip them; stop and skip also apply to instances that are tied to a device',
       ).choices(['move', 'stop', 'skip']),
     )
     .option('-f, --force', 'do not ask for confirmation');
