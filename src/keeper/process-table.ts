@@ -523,8 +523,15 @@ export class ProcessTable {
       step_ms = Math.min(step_ms * 2, longest_poll_ms);
     }
     // The kernel may close a device later than its process ends, and only that stops the device.
-    for (const path of entry.spec.devices ?? [])
+    // The wait has no timeout, because reporting the exit would let the guest start elsewhere.
+    for (const path of entry.spec.devices ?? []) {
+      if (!(await isFileBusy(path))) continue;
+      this.#options.log('waiting for a device of an ended process to be closed', {
+        name: entry.spec.name,
+        path,
+      });
       while (await isFileBusy(path)) await sleep(timers, longest_poll_ms);
+    }
     if (entry.spec.domain) {
       await entry.destroyed;
       this.#options.domains.remove(entry.spec.domain.uuid);
