@@ -16,7 +16,7 @@ const lan: Command = {
   network: { uuid: 'lan', name: 'lan', network: '10.0.0.0/24', ...none },
 };
 
-test('what came with a level is refused below it, and the level does not fall while there is any of it', () => {
+test('a feature is refused below its level, and blocks a downgrade while it is in use', () => {
   const state = stateWith(init, toLevel(1));
   refuses(
     state,
@@ -31,7 +31,7 @@ test('what came with a level is refused below it, and the level does not fall wh
   accept(state, toLevel(1));
 });
 
-test('an agent takes no part in a cluster whose level it does not know, and says what to install', () => {
+test('an agent refuses a feature level that it does not support, and says what to install', () => {
   needKnownLevel(undefined);
   needKnownLevel(known_levels.newest);
   assert.throws(() => needKnownLevel(known_levels.newest + 1), /supports 1 to 7; install a newer version/);
@@ -42,7 +42,7 @@ test('an agent takes no part in a cluster whose level it does not know, and says
   );
 });
 
-test('a given certificate is of level 2, and leaves no trace', () => {
+test('a custom API certificate needs level 2, and blocks a downgrade until it is removed', () => {
   const state = stateWith(init, toLevel(1));
   const give = (rapi_pem: string): Command => ({ type: 'cluster-set', time, changes: { rapi_pem } });
   refuses(state, give('sealed'), 'invalid', /needs feature level 2/);
@@ -53,7 +53,7 @@ test('a given certificate is of level 2, and leaves no trace', () => {
   accept(state, toLevel(1));
 });
 
-test('a link-local gateway is of level 3', () => {
+test('a link-local gateway needs level 3, and blocks a downgrade', () => {
   const state = stateWith(init, toLevel(2));
   const network = { ...none, uuid: 'six', name: 'six', network: null, network6: '2001:db8::/64' };
   const add = (gateway6: string): Command => ({

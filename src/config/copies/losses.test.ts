@@ -84,7 +84,7 @@ test('from level 7, only a choice by the user drops a replica that differs', () 
   assert.equal(recordedDifference(state, web(state)), null);
 });
 
-test('a difference outlasts a growth and a recovery, and ends with a restore', () => {
+test('a recorded difference of the replicas survives a disk growth and a recovery, but not a restore', () => {
   const state = differing();
   accept(state, { type: 'disk-grow', ...of_web, disk, size: 1 << 20 });
   assert.notEqual(recordedDifference(state, web(state)), null);
@@ -104,7 +104,7 @@ for (const level of [6, 7])
     assert.equal(state.count('former_disks'), level - 6);
   });
 
-test('an instance returns to the source of its move, until the source has deleted its disks', () => {
+test('an instance can return to the source of its move until the source has deleted its disks', () => {
   const { state, spec } = cluster('file');
   moveTo(state, 'node-2');
   assert.match(waysBack(state, web(state))[0], /failover --from-kept-replica -n \S+ web1$/);
@@ -120,7 +120,7 @@ test('an instance returns to the source of its move, until the source has delete
   refuses(state, late, 'stale', /no longer has the former disks/);
 });
 
-test('a former secondary outlives a conversion until the new disk is proven, and can be used again', () => {
+test('a conversion keeps the former secondary until the new disk is proven, and can be reverted', () => {
   const { state, spec } = cluster('mirror');
   accept(state, convert('file'));
   assert.deepEqual(askedBy(state, 'node-2', spec), ['new on node-1']);
@@ -146,7 +146,7 @@ test('former disks need no proof once the user has removed their instance', () =
   assert.equal(judge(lossOfVolume(state, 'node-1', spec, 'unused')).basis, 'asked');
 });
 
-test('from level 7, a stopped instance gets a new epoch on its offline node, which then kills its guest', () => {
+test('from level 7, an instance can get a new epoch on its own node while that node is offline', () => {
   const end = {
     type: 'instance-owner',
     ...of_web,

@@ -38,7 +38,7 @@ test('a device can be in only one pool', () => {
   refuses(withPools(), again, 'exists', /node1:0000:41:00.0 is already in pool l4/);
 });
 
-test('a node promises no more devices than it has', () => {
+test('a node cannot assign more devices than it has, and a pool in use cannot be removed', () => {
   const state = withPools();
   accept(state, give('a', gpu(0), gpu(1)));
   refuses(state, give('b', gpu()), 'full', /needs 1 device of pool l4, but node node1 has 0 for it/);

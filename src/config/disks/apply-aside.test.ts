@@ -43,7 +43,7 @@ const failover = (state) => ({
   from_kept: true,
 });
 
-test('a replica stays aside until its successor is in sync, and prevents a downgrade', () => {
+test('a kept replica stays until its successor is in sync, and prevents a downgrade', () => {
   refuses(inSync(6), set_aside, 'invalid', /feature level 7/);
   const state = rebuilding();
   assert.deepEqual(keptOn(state), ['node-2']);

@@ -48,7 +48,7 @@ const owner = (node: string, if_epoch = 1): Command => ({
 });
 
 describe('mirrored disks', () => {
-  it('a copy comes into the set under its epoch, and whatever takes one out raises that', () => {
+  it('a replica is marked in sync under the current epoch, and losing sync raises the epoch', () => {
     const state = made();
     assert.deepEqual(mirrorOf(state), {
       nodes: ['node-1', 'node-2'],
@@ -76,7 +76,7 @@ describe('mirrored disks', () => {
     refuses(state, inSync(2, 2), 'stale', /instance web1 is in epoch 1: expected 2/);
   });
 
-  it('an owner is one whose copy counts, and its copy alone counts then', () => {
+  it('a new owner needs a replica in sync, and the other replica then goes out of sync', () => {
     const state = made();
     refuses(state, owner('node-2'), 'invalid', /disk\/0 is in sync only on node1/);
     accept(state, inSync());
@@ -96,7 +96,7 @@ describe('mirrored disks', () => {
     assert.deepEqual(mirrorOf(state).in_sync, ['node-1']);
   });
 
-  it('its own node again, after a restart: the other copy counts no more', () => {
+  it('a restart on the same node after a reboot marks the secondary replica out of sync', () => {
     const state = made(inSync());
     accept(state, { type: 'node-boot', time, uuid: 'node-1', boot: 2 });
     accept(state, { ...owner('node-1'), boot: 2, evidence: { kind: 'boot', text: '' } } as Command);
@@ -108,7 +108,7 @@ describe('mirrored disks', () => {
     });
   });
 
-  it('two copies that are the same: until somebody may write, over changes of the owner, never for one that is behind', () => {
+  it('replicas that are marked as identical stay so through a failover, until one goes out of sync', () => {
     const even = (if_disk_epoch: number, if_epoch = 1): Command => ({
       type: 'mirror-even',
       time,
@@ -149,7 +149,7 @@ describe('mirrored disks', () => {
     assert.equal(mirrorOf(state).even, undefined);
   });
 
-  it('grows: all of it is copied anew, unless both copies are the same; never shrinks', () => {
+  it('a disk cannot shrink, and growing it needs a full resync unless the replicas are identical', () => {
     const grow = (size: number, if_epoch = 1): Command => ({
       type: 'disk-grow',
       time,
@@ -185,7 +185,7 @@ describe('mirrored disks', () => {
     });
   });
 
-  it('another second copy', () => {
+  it('a new secondary starts out of sync, and the former node must remove its replica before reuse', () => {
     const state = made(inSync());
     const other = (node: string | null): Command => ({
       type: 'mirror-secondary',
@@ -213,7 +213,7 @@ describe('mirrored disks', () => {
     refuses(state, owner('node-2'), 'invalid', /in sync only on node1/);
   });
 
-  it('none at all, and one again', () => {
+  it('the secondary replica can be removed, and a new one can be added later', () => {
     const state = made(inSync());
     const second = (node: string | null): Command => ({
       type: 'mirror-secondary',
@@ -235,7 +235,7 @@ describe('mirrored disks', () => {
     assert.deepEqual(mirrorOf(state).nodes, ['node-1', 'node-3']);
   });
 
-  it('is migrated to where a copy counts, and both count on under a new epoch', () => {
+  it('a migration needs a replica in sync on the target, and keeps both in sync under a new epoch', () => {
     const begin = { type: 'migration-begin', time, uuid, if_epoch: 1, boot: 1, job: 7 } as const;
     const arrives: Command = {
       type: 'instance-owner',
@@ -266,7 +266,7 @@ describe('mirrored disks', () => {
     refuses(degraded, arrives, 'invalid', /cannot move to node/);
   });
 
-  it('keeps its nodes in the cluster', () => {
+  it('a node that has a secondary replica cannot be removed', () => {
     const state = made(inSync());
     refuses(
       state,
@@ -277,7 +277,7 @@ describe('mirrored disks', () => {
     accept(state, { type: 'node-remove', time, uuid: 'node-3' });
   });
 
-  it('a recovered cluster believes owners only, under epochs that nobody had', () => {
+  it('after a cluster recovery, only the primary replica is in sync, under a much higher epoch', () => {
     const state = made(inSync());
     accept(state, { type: 'cluster-recover', time, generation: 1, node: 'node-3', words: [] });
     assert.deepEqual(mirrorOf(state).in_sync, ['node-1']);
@@ -287,7 +287,7 @@ describe('mirrored disks', () => {
     assert.equal(mirrorOf(state).since, mirrorOf(state).epoch);
   });
 
-  it('a word is good for a copy that counted until the recovery, while its owner is off and not seen', () => {
+  it('a failover to a doubted replica needs a fence confirmation for an owner unseen since recovery', () => {
     const recover: Command = { type: 'cluster-recover', time, generation: 1, node: 'node-2', words: [] };
     const onWord = (node: string, kind = 'word') =>
       ({ ...owner(node), evidence: { kind, text: 'said' }, doubted: true }) as Command;
@@ -306,7 +306,7 @@ describe('mirrored disks', () => {
     assert.deepEqual([mirrorOf(state).in_sync, mirrorOf(state).doubted], [['node-2'], undefined]);
   });
 
-  it('refuses a disk that begins otherwise', () => {
+  it('a new disk must have two different nodes, epoch 1, and only its primary replica in sync', () => {
     const enable: Command = {
       type: 'cluster-set',
       time,
@@ -326,7 +326,7 @@ describe('mirrored disks', () => {
   });
 });
 
-describe("an owner's copy that has failed", () => {
+describe('a failed primary replica', () => {
   const of_web = { time, uuid, if_epoch: 1 };
   const failed: Command = { type: 'mirror-failed', ...of_web, disk };
   const giving_up: readonly Command[] = [
@@ -336,7 +336,7 @@ describe("an owner's copy that has failed", () => {
     { type: 'disk-grow', ...of_web, disk, size: 100_000 },
   ];
 
-  it('never counts alone in place of a sound one, unless the node of that is marked offline', () => {
+  it('the good secondary replica cannot be given up unless its node is marked offline', () => {
     for (const command of giving_up) {
       const state = made(inSync(), failed);
       refuses(
@@ -350,7 +350,7 @@ describe("an owner's copy that has failed", () => {
     }
   });
 
-  it('is not taken by a recovery, whoever survives: a person chooses', () => {
+  it('after a cluster recovery, the administrator must choose which replica to keep', () => {
     const seen: Command = { type: 'node-seen', time, uuid: 'node-1' };
     const evidence = { kind: 'stopped', text: 'by a job' };
     const answers = [giving_up[2]!, { ...owner('node-2'), evidence, doubted: true } as Command];
@@ -369,11 +369,11 @@ describe("an owner's copy that has failed", () => {
       }
   });
 
-  it('is the best there is until the other has caught up', () => {
+  it('the secondary can be marked out of sync only until it has caught up with the failed primary', () => {
     refuses(made(failed, alone(), inSync(2)), alone(2), 'denied', /fail the instance over/);
   });
 
-  it('counts no more once the other node owns the instance, whatever was said of both', () => {
+  it('a failover marks the failed replica out of sync, even if both were marked as identical', () => {
     const even: Command = { type: 'mirror-even', ...of_web, disks: [{ uuid: disk, if_epoch: 1 }] };
     const state = made(inSync(), failed, even, owner('node-2'));
     assert.deepEqual(mirrorOf(state), {
@@ -412,7 +412,7 @@ describe('detaching from a mirrored instance, and attaching to one', () => {
   });
   const failed = (id: string): Command => ({ type: 'mirror-failed', time, uuid, if_epoch: 1, disk: id });
 
-  it('nothing of the former disk is left to count', () => {
+  it('a detached disk becomes a plain file, and is attached again as a new mirrored disk', () => {
     const state = made(admin('down'), inSync());
     refuses(state, { ...only('other'), detach: [data] }, 'invalid', /a disk is copied/);
     refuses(state, detach(disk), 'exists', /is already used/);
@@ -439,7 +439,7 @@ describe('detaching from a mirrored instance, and attaching to one', () => {
     refuses(state, owner('node-2'), 'invalid', /only on node1/);
   });
 
-  it('a new disk does not end the choice between a failed copy and the one that was sound before a recovery', () => {
+  it('no disk can be added while the choice between a failed and a doubted replica is open', () => {
     const state = made(inSync(), failed(disk), {
       type: 'cluster-recover',
       time,
@@ -455,7 +455,7 @@ describe('detaching from a mirrored instance, and attaching to one', () => {
     );
   });
 
-  it('is refused where there may be something newer or better than what was copied', () => {
+  it('a detach or attach is refused if the instance runs, or its replica may be outdated or failed', () => {
     const after = (...more: Command[]) => made(admin('down'), inSync(), ...more);
     const recover: Command = { type: 'cluster-recover', time, generation: 9, node: 'node-3', words: [] };
     refuses(after(admin('up')), detach(), 'invalid', /must be stopped/);

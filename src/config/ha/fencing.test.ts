@@ -10,7 +10,7 @@ const uuid = 'node-1';
 const test_of_4 = { identity: 'iTCO_wdt', timeout_ms: 8_000, boot: 4, lived_ms: 8_050 };
 const found = { identity: 'iTCO_wdt', timeout_ms: 8_000, time_only: '', test: test_of_4 };
 
-test('W of a node: the longest of its boot, and never less than the cluster’s', () => {
+test("a node's kill time is its longest watchdog timeout of this boot, and at least the cluster's", () => {
   const state = stateWith(...three_nodes);
   const kill_ms = () => loggedLease(default_ha, state.get('nodes', uuid)).kill_ms;
   const tell = (boot: number, timeout_ms: number) => {
@@ -49,7 +49,7 @@ test('W of a node: the longest of its boot, and never less than the cluster’s'
   assert.equal(kill_ms(), default_ha.kill_ms);
 });
 
-test('a watchdog protects if it was tested as it is now, and stands beside the host', () => {
+test('a watchdog counts only if it was tested as configured and is independent of the host', () => {
   const reason = (watchdog: object) =>
     timeOnlyReason({ ...node, watchdog: { boot: 5, ...found, ...watchdog } });
   assert.equal(reason({}), '');
@@ -61,7 +61,7 @@ test('a watchdog protects if it was tested as it is now, and stands beside the h
   );
 });
 
-test('shorter leases: T does not shrink before the longer ones are over', () => {
+test('after the lease is shortened, the failover timeout stays until the longer leases have expired', () => {
   const before = { ...default_ha, lease_ms: 60_000 };
   const changes = { lease_ms: 10_000, guard_slack_ms: 1_000 };
   const { margin_ms, wait_ms } = shrinking(before, changes)!;
@@ -71,7 +71,7 @@ test('shorter leases: T does not shrink before the longer ones are over', () => 
   assert.equal(shrinking(before, { lease_ms: 61_000, margin_ms: 0 }), null);
 });
 
-test('a lease that no keeper would believe is refused', () => {
+test('a lease that is longer than the keeper accepts is refused', () => {
   const state = stateWith(...three_nodes);
   const changes = { ha: { lease_ms: max_ahead_ms } };
   refuses(state, { type: 'cluster-set', time: 1, changes }, 'invalid', /lease_ms/);

@@ -46,7 +46,7 @@ const jobOf = (state: State, id: number): Job => state.get('jobs', jobKey(id))!;
 const opsOf = (state: State, id: number): readonly OpStatus[] => jobOf(state, id).ops.map((op) => op.status);
 
 describe('job-submit', () => {
-  it('numbers jobs, resolves relative dependencies, and knows a request again', () => {
+  it('jobs get consecutive IDs and absolute dependencies, and a repeated request adds no jobs', () => {
     const state = stateWith(init);
     const one = submit('r1', 3);
     const depends = [{ job: -1, states: ['success'] as const }];
@@ -88,7 +88,7 @@ describe('job-submit', () => {
       /ops/,
     ],
     [
-      'an op that is no opcode',
+      'an invalid opcode name',
       { ...submit('r9'), jobs: [{ ...submit('r9').jobs[0]!, ops: [{ OP_ID: 'rm -rf' }] }] },
       'invalid',
       /OP_INSTANCE_CREATE/,
@@ -105,7 +105,7 @@ describe('job-submit', () => {
     it(`refuses ${what}`, () => refuses(stateWith(init, submit('r1')), command, code, message));
   }
 
-  it('is full at the limit, all or nothing', () => {
+  it('a request that would exceed the queue limit is refused as a whole', () => {
     const state = stateWith(init);
     for (let at = 0; at < limits.pending_jobs / limits.jobs_per_submit; at++)
       accept(state, submit(`r${at}`, limits.jobs_per_submit));
@@ -139,7 +139,7 @@ describe('job-submit', () => {
 });
 
 describe('the life of a job', () => {
-  it('queued, running, success', () => {
+  it('a job goes from queued to running to success, and commands out of order are refused', () => {
     const state = stateWith(init, submit('r1', 1, 2), start(1));
     assert.deepEqual([jobOf(state, 1).status, jobOf(state, 1).locks.length], ['running', 1]);
     refuses(state, start(1), 'stale', /running: expected queued/);
@@ -162,7 +162,7 @@ describe('the life of a job', () => {
     refuses(state, cancel(1), 'stale', /already ended \(success\)/);
   });
 
-  it('once it has ended, nothing of its secrets is left', () => {
+  it('the secrets of a job are redacted when it ends', () => {
     for (const end of [cancel(1), jobEnd(1, 'error')]) {
       const op = { OP_ID: 'OP_TEST_DELAY', osparams_secret: { pin: 'sealed1:abc' }, duration: 1 };
       const one = submit('r1');
@@ -174,7 +174,7 @@ describe('the life of a job', () => {
     }
   });
 
-  it('an error takes the later ops along', () => {
+  it('when an opcode fails, the later opcodes of its job fail too', () => {
     const state = stateWith(
       init,
       submit('r1', 1, 3),
@@ -189,21 +189,21 @@ describe('the life of a job', () => {
     assert.deepEqual(jobOf(state, 1).ops[1]!.result, ['OpExecError', ['no']]);
   });
 
-  it('cancel ends a queued job at once', () => {
+  it('canceling a queued job ends it at once', () => {
     const state = stateWith(init, submit('r1', 1, 2));
     assert.equal(accept(state, cancel(1)), 'canceled');
     assert.deepEqual([jobOf(state, 1).status, ...opsOf(state, 1)], ['canceled', 'canceled', 'canceled']);
     refuses(state, start(1), 'stale', /canceled/);
   });
 
-  it('cancel by Ganeti’s rule leaves alone what has begun', () => {
+  it('a cancellation with unless_begun, as in Ganeti, leaves a running job alone', () => {
     const state = stateWith(init, ...running, submit('later'));
     assert.equal(accept(state, { type: 'job-cancel', time, job: 1, unless_begun: true }), 'running');
     assert.deepEqual([jobOf(state, 1).status, jobOf(state, 1).cancel_requested], ['running', false]);
     assert.equal(accept(state, { type: 'job-cancel', time, job: 2, unless_begun: true }), 'canceled');
   });
 
-  it('cancel of a running job asks its engine', () => {
+  it('a running job that is canceled stays in the status canceling until it is ended', () => {
     const state = stateWith(init, ...running);
     assert.equal(accept(state, cancel(1)), 'canceling');
     assert.deepEqual(
@@ -220,7 +220,7 @@ describe('the life of a job', () => {
     assert.equal(accept(state, { type: 'job-cancel', time, job: 1, or_ended: true }), 'canceled');
   });
 
-  it('priority is for what has not ended', () => {
+  it('a new priority applies only to the opcodes that have not ended', () => {
     const state = stateWith(init, submit('r1', 1, 2), start(1), opStart(1, 0), opEnd(1, 0, 'success'));
     accept(state, { type: 'job-priority', time, job: 1, priority: -10 });
     assert.deepEqual(
@@ -229,7 +229,7 @@ describe('the life of a job', () => {
     );
   });
 
-  it('log lines are numbered through the job, and the oldest go', () => {
+  it('log lines are numbered consecutively, and the oldest are dropped at the limit', () => {
     const state = stateWith(init, ...running);
     const log: Command = { type: 'op-log', time: now + 0.25, job: 1, op: 0, kind: 'message', text: 'x' };
     for (let at = 1; at <= limits.log_lines_per_op + 2; at++) assert.equal(accept(state, log), at);
@@ -240,7 +240,7 @@ describe('the life of a job', () => {
     refuses(state, { ...log, op: 1 } as Command, 'not-found', /no op 1/);
   });
 
-  it('archives only what has ended and nobody waits for', () => {
+  it('a job can be archived only if it has ended and no pending job depends on it', () => {
     const state = stateWith(init, submit('r1', 2), cancel(1));
     refuses(state, { type: 'job-archive', time, jobs: [1, 2] }, 'in-use', /job 2 is queued/);
     const depends = [{ job: 1, states: [] }];
@@ -297,7 +297,7 @@ describe('steps', () => {
   const bad: Command = { type: 'instance-remove', time, uuid: 'none', if_epoch: null };
   const given = (): State => stateWith(init, instanceAdd('web1'), ...running);
 
-  it('begins, ends, and is gone with its job', () => {
+  it('a step is recorded from its start, and is deleted when its job ends', () => {
     const state = given();
     accept(state, begin({ node: 'node-1', undo: { verb: 'disk.remove', args: { disk: 'd' } } }));
     assert.equal(state.get('steps', stepKey(1, 0, 0))?.status, 'open');
@@ -313,7 +313,7 @@ describe('steps', () => {
     refuses(state, end(), 'stale', /not open/);
   });
 
-  it('only the very same may be said twice', () => {
+  it('the start or end of a step can be repeated only with the same values', () => {
     const state = given();
     accept(state, begin());
     const before = state.hash();
@@ -331,7 +331,7 @@ describe('steps', () => {
     refuses(state, end({ status: 'done' }), 'stale', /undone/);
   });
 
-  it('needs a running job and op, and a node that exists', () => {
+  it('a step needs a running job, a running opcode and an existing node', () => {
     const state = stateWith(init, submit('r1'));
     refuses(state, begin(), 'stale', /job 1 is queued/);
     accept(state, start(1));
@@ -342,7 +342,7 @@ describe('steps', () => {
     refuses(state, begin({ job: 9 }), 'not-found', /no job 9/);
   });
 
-  it('ends together with its commands, or not at all', () => {
+  it('the end of a step and its commands are applied together or not at all', () => {
     const state = given();
     accept(state, begin());
     refuses(state, end({ result: null, commands: [set, bad] }), 'not-found', /instance none/);
@@ -355,7 +355,7 @@ describe('steps', () => {
     );
   });
 
-  it('begins and ends in one', () => {
+  it('one command can begin and end a step, and repeating it changes nothing', () => {
     const state = given();
     const both = end({ begin: step(1, 0), result: null, commands: [set, submit('inner')] });
     assert.deepEqual(accept(state, both), [null, [2]]);
@@ -373,7 +373,7 @@ describe('steps', () => {
 });
 
 describe('batch', () => {
-  it('sees what it has removed itself', () => {
+  it('a command in a batch sees the removals of the commands before it', () => {
     const remove: Command = { type: 'instance-remove', time, uuid: 'instance-a', if_epoch: null };
     const state = stateWith(init, instanceAdd('a'));
     refuses(state, { type: 'batch', time, commands: [remove, remove] }, 'not-found', /instance-a/);
@@ -389,7 +389,7 @@ describe('batch', () => {
     assert.equal(state.count('disks'), 0);
   });
 
-  it('is all or nothing, however deep', () => {
+  it('nested batches are applied completely or not at all, and their depth is limited', () => {
     const state = stateWith(init);
     const batch = (...commands: Command[]): Command => ({ type: 'batch', time, commands });
     refuses(

@@ -52,8 +52,8 @@ const lost = (uuid: string, if_boot = 1): Command => ({
 
 const numbers = (state: State) => state.list('nodes').map(({ name, member }) => `${name} ${member}`);
 
-describe('a host that asks again in the life in which it was let in', () => {
-  it('is told the same with the same token, also when that has expired', () => {
+describe('a host that repeats its join request without having lost its state', () => {
+  it('the same token gets the same answer, even after it has expired', () => {
     const state = stateWith(...half_in);
     const before = state.hash();
     const same = { uuid: 'node-4', member: 4 };
@@ -62,7 +62,7 @@ describe('a host that asks again in the life in which it was let in', () => {
     assert.equal(state.hash(), before);
   });
 
-  it('waits with another token, and is then a new node as that says; what it was told before counts no more', () => {
+  it('another token is refused until the node is lost, and then replaces it with a new node', () => {
     const state = stateWith(...half_in);
     accept(state, { ...tokenAdd('t7'), vm_capable: false } as Command);
     refuses(
@@ -82,7 +82,7 @@ describe('a host that asks again in the life in which it was let in', () => {
     assert.deepEqual(numbers(state), ['node1 1', 'node2 2', 'node3 3', 'node4 5']);
   });
 
-  it('is not put out again by what it asked for before, with a token that it gave up', () => {
+  it('a late request with an abandoned token does not replace the node', () => {
     // The agent sent a request with t5, got no answer, and then joined with t6. The first request arrives
     // late.
     const state = stateWith(...three_nodes, tokenAdd('t5'), tokenAdd('t6'), again('t6', 'life-1'));
@@ -90,8 +90,8 @@ describe('a host that asks again in the life in which it was let in', () => {
   });
 });
 
-describe('a host that may have voted', () => {
-  it('is let in anew once it is proven lost: a new node in place of the former', () => {
+describe('a host that rejoins after it has lost its state, and may have voted', () => {
+  it('the host rejoins as a new node that replaces the former one, once that is lost', () => {
     const state = stateWith(
       ...half_in,
       { type: 'tags', time, kind: 'node', uuid: 'node-4', add: ['rack:a'], remove: [] },
@@ -127,7 +127,7 @@ describe('a host that may have voted', () => {
     refuses(state, again('t6', 'life-1'), 'in-use', /not known to be down/);
   });
 
-  it('gets another number for the token that it has used, too, as long as that is good', () => {
+  it('the host can reuse its token until that expires, and gets a new member ID', () => {
     const state = stateWith(...half_in);
     refuses(state, again('t4', 'life-2'), 'in-use', /not known to be down/);
     accept(state, lost('node-4'));
@@ -137,7 +137,7 @@ describe('a host that may have voted', () => {
     refuses(state, again('t4', 'life-3'), 'denied', /since been removed/);
   });
 
-  it('is let in anew when it was founded, or joined, before lives were told', () => {
+  it('the host can rejoin even if its node was recorded without a life ID', () => {
     const state = stateWith(...half_in, lost('node-3'));
     assert.deepEqual(accept(state, { ...nodeJoin(3, 't5'), time, uuid: 'node-3-anew', life: 'life-1' }), {
       uuid: 'node-3-anew',
@@ -145,7 +145,7 @@ describe('a host that may have voted', () => {
     });
   });
 
-  it('keeps its backup target from feature level 7 on, whose earlier backups no longer count', () => {
+  it('from level 7, the new node keeps the backup target, but not the status of its backups', () => {
     const target = { name: 'vault', kind: 'local', location: '/a', node: 'node-4', timeout_s: 1 } as const;
     const web = instanceAdd('web1', 'diskless');
     const success = { time, job: 1, id: 'first', kind: 'full', size_bytes: 1 } as const;
@@ -169,7 +169,7 @@ describe('a host that may have voted', () => {
     }
   });
 
-  it('stays out while its node owns an instance, or a job works on it', () => {
+  it('the host cannot rejoin while its node owns an instance or is used by a job', () => {
     const owned = instanceAdd('web1', 'diskless', { primary_node: 'node-4' });
     refuses(
       stateWith(...half_in, owned, lost('node-4')),
@@ -198,7 +198,7 @@ describe('a host that may have voted', () => {
     refuses(stepping, again('t5', 'life-2'), 'in-use', /node node4 is in use by job 1/);
   });
 
-  it('must not take the last master candidate along', () => {
+  it('the last master candidate cannot rejoin with a token that is not master-capable', () => {
     const set = (uuid: string, changes: object): Command =>
       ({ type: 'node-set', time, uuid, changes }) as Command;
     const others = ['node-1', 'node-2', 'node-3'].map((uuid) => set(uuid, { master_candidate: false }));
@@ -208,7 +208,7 @@ describe('a host that may have voted', () => {
     accept(state, again('t5', 'life-2'));
   });
 
-  it('is unseen no more after a recovery', () => {
+  it('after a cluster recovery, a host that rejoins is no longer listed as unseen', () => {
     const state = stateWith(...half_in, {
       type: 'cluster-recover',
       time,
@@ -224,8 +224,8 @@ describe('a host that may have voted', () => {
   });
 });
 
-describe('what stays refused', () => {
-  it('another host under the name, the name of another, the address of another, a wrong token', () => {
+describe('join requests that are still refused', () => {
+  it('a request is refused if its name, address or UUID is taken, or its token is not valid', () => {
     const state = stateWith(...half_in, lost('node-4'));
     const refused: readonly (readonly [Partial<NodeJoin>, string, RegExp])[] = [
       [{ peer_id: 'peer-9' }, 'exists', /node node4 already exists.*skein node remove node4$/],
@@ -245,7 +245,7 @@ describe('what stays refused', () => {
       refuses(state, again('t5', 'life-2', changes), code, message);
   });
 
-  it('entries of before lives were told are applied as they were then', () => {
+  it('an old Raft log entry without a life ID cannot replace a node', () => {
     const state = stateWith(...half_in, lost('node-4'));
     const { life: _, ...early } = again('t5', 'life-2');
     refuses(state, early, 'exists', /node node4 already exists/);

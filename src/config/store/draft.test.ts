@@ -11,7 +11,7 @@ import { Draft, type TableSet } from './draft.ts';
 import { terms_of } from './index-keys.ts';
 import { Table } from './table.ts';
 
-test('open and oldest jobs, among drawn writes', () => {
+test('a draft finds the open jobs and the oldest finished jobs after random writes', () => {
   const jobs = new Table<Job>('jobs', terms_of.jobs, (job) => job.end_timestamp);
   let drawn = 0;
   const draw = (below: number) => hash('sha256', String(drawn++), 'buffer')[0]! % below;

@@ -42,7 +42,7 @@ test('a NIC keeps its name when others are removed, inserted or replaced', () =>
   assert.deepEqual(after(nics(1, 2), nics(3, 1, 2)), [0, 1, 2]);
 });
 
-test('NICs that come and go for ever never share a name', () => {
+test('NICs never share a name, however often they are added and removed', () => {
   const state = stateWith(init, kvm, web());
   for (let id = 1; id < 80; id++) {
     const before = ordinals(state);
