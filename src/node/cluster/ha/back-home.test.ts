@@ -58,7 +58,7 @@ function watcher() {
 const emptying = (end_timestamp: number | null) =>
   ({ ops: [{ input: { OP_ID: 'OP_NODE_GO_DOWN', node_name: 'n1' } }], end_timestamp }) as unknown as Job;
 
-test('after a minute without a gap, counted from the end of the job that emptied it', () => {
+test('a node counts as back once it has been healthy for a minute after its evacuation ended', () => {
   const look = watcher();
   assert.deepEqual(look(0, {}, [emptying(null)]), []);
   assert.deepEqual(look(5, {}, [emptying(null)]), [], 'it is still emptied');
@@ -70,7 +70,7 @@ test('after a minute without a gap, counted from the end of the job that emptied
   assert.deepEqual(look(22), ['n1']);
 });
 
-test('not a node that was not shut down in order', () => {
+test('a drained node that was not shut down cleanly is not expected back', () => {
   const look = watcher();
   const drained = { n1: aNode('n1', { drained: true }) };
   const { returns: _, ...plain } = drained.n1;
@@ -79,7 +79,7 @@ test('not a node that was not shut down in order', () => {
   assert.deepEqual(look(0), []);
 });
 
-test('it waits for the hosts that have what is to return, but not for ever', () => {
+test('a returning node waits a limited time for the hosts that have its instances', () => {
   const look = watcher();
   const scene: Scene = {
     n2: { health: 'lost' },

@@ -34,13 +34,13 @@ function offAfter(hosts: Readonly<Record<string, Host>>, for_ms = enough): Reado
   return Object.fromEntries([...rates.off()].map(([name, off]) => [name, Math.round(off * 1000) + 0]));
 }
 
-test('a clock that runs too fast or too slow is told from the others, after ten minutes', () => {
+test('a clock that runs too fast or too slow is detected after ten minutes', () => {
   const hosts = { a: {}, b: { rate: 1.02 }, c: { rate: 0.994 }, d: {} };
   assert.deepEqual(offAfter(hosts, 10 * minute), {});
   assert.deepEqual(offAfter(hosts), { a: 0, b: 20, c: -6, d: 0 });
 });
 
-test("where the leader's own clock is wrong it alone is", () => {
+test("if the leader's own clock is wrong, only that clock is reported", () => {
   assert.deepEqual(offAfter({ leader: {}, b: { rate: 1.01 }, c: { rate: 1.01 } }), {
     leader: -10,
     b: 0,
@@ -51,11 +51,11 @@ test("where the leader's own clock is wrong it alone is", () => {
   assert.deepEqual(offAfter({ leader: {}, b: third, c: third }), { leader: 2_000, b: 0, c: 0 });
 });
 
-test('of two clocks nobody can tell', () => {
+test('with only two nodes, neither clock is reported as wrong', () => {
   assert.deepEqual(offAfter({ a: {}, b: { rate: 1.02 } }), {});
 });
 
-test('who stands still, sends late, or is paused as a whole has no slow clock', () => {
+test('a host that hangs, is paused or has a slow network is not reported to have a slow clock', () => {
   const frozen = (from: number, to: number) => (at_ms: number) =>
     at_ms >= from * minute && at_ms < to * minute ? to * minute - at_ms : 1;
   const paused: Host = {
@@ -66,7 +66,7 @@ test('who stands still, sends late, or is paused as a whole has no slow clock', 
   assert.deepEqual(offAfter(hosts, 16 * minute), { a: 0, b: 0, c: 0, d: 0, e: 0 });
 });
 
-test('a host that boots begins anew', () => {
+test('the measurement of a clock restarts when its host reboots', () => {
   const boots = { boot: (at_ms: number) => (at_ms < 5 * minute ? 1 : 2) };
   assert.deepEqual(Object.keys(offAfter({ a: {}, b: {}, c: {}, d: boots })), ['a', 'b', 'c']);
 });

@@ -108,7 +108,7 @@ function nextToMigrate(world: HaWorld, changes = {}) {
   return found[0] ? { instance: found[0].instance, reason: found[0].reason } : null;
 }
 
-test('an ailing node is recorded as soon as it says so, and in new words when it has some', () => {
+test('a node is recorded as degraded as soon as it reports a fault, and again if the text changes', () => {
   const changes = (scene: Scene) => degradedChanges(worldOf(scene), new Map());
   assert.deepEqual(changes({ nodes: {}, says: { n2: 'smoke' } }), [{ node: 'u-n2', text: 'smoke' }]);
   assert.deepEqual(changes({ nodes: {}, says: { n2: 'smoke' }, silent: ['n2'] }), [], 'an old report');
@@ -116,7 +116,7 @@ test('an ailing node is recorded as soon as it says so, and in new words when it
   assert.deepEqual(changes({ says: { n1: 'fire' } }), [{ node: 'u-n1', text: 'fire' }]);
 });
 
-test('it is well again when it has said nothing for ten minutes without a gap', () => {
+test('a degraded node is healthy again after ten minutes of continuous reports without a fault', () => {
   let since: ReadonlyMap<string, number> = new Map();
   const after = (minutes: number, scene: Scene = {}) => {
     const world = worldOf({ ...scene, at_ms: now_ms + minutes * minute });
@@ -133,7 +133,7 @@ test('it is well again when it has said nothing for ten minutes without a gap', 
   assert.deepEqual(after(26), [{ node: 'u-n1', text: '' }]);
 });
 
-test('a clock that is off by more than half of what is assumed makes a node ailing; at the bound it does not come and go', () => {
+test('a clock that is off by more than 0.5 % makes its node degraded, until it is within 0.4 %', () => {
   const slow = { since: now, text: 'its clock is 0.6 % too slow', clock_off: -0.006 };
   const changes = (clocks: Scene['clocks'], scene: Scene = { nodes: {} }) => {
     const since = new Map(scene.nodes?.['n1'] === undefined ? [] : [['u-n1', 0]]);
@@ -151,7 +151,7 @@ test('a clock that is off by more than half of what is assumed makes a node aili
   assert.deepEqual(changes({ n1: -0.39 }, { nodes }), [{ node: 'u-n1', text: '' }]);
 });
 
-test('a node whose clock is off by more than any may be is waited for longer', () => {
+test('the failover timeout is longer for a node whose clock is much too slow', () => {
   const at_ms = now_ms;
   const silentFor = (silent_ms: number, clock_off: number) => {
     const world = worldOf({ nodes: { n1: { ailing: { ...ailing, clock_off } } }, at_ms });
@@ -169,7 +169,7 @@ test('a node whose clock is off by more than any may be is waited for longer', (
   assert.equal(silentFor(2.9 * T, -0.65), 'horizon');
 });
 
-test("by a leader's clock that is known to run too fast everybody is waited for longer, by one that is slow not less", () => {
+test('a fast clock on the leader lengthens the failover timeout, and a slow one does not shorten it', () => {
   const waited = (times: number, clock_off: number) => {
     const world = worldOf({ nodes: { n2: { ailing: { ...ailing, clock_off } } }, at_ms: now_ms });
     const heard_at_ms = now_ms - Math.ceil(times * horizonMs(default_ha, default_ha));
@@ -182,7 +182,7 @@ test("by a leader's clock that is known to run too fast everybody is waited for 
   assert.equal(waited(0.9, -0.5), null);
 });
 
-test('one guest at a time leaves, the most important first', () => {
+test('guests leave a degraded node one at a time, the highest priority first', () => {
   const instances = [
     anInstance('a', 'n1'),
     anInstance('b', 'n1', { tags: ['skein:priority:5'] }),
@@ -204,31 +204,31 @@ test('one guest at a time leaves, the most important first', () => {
 });
 
 const stays: Readonly<Record<string, Scene>> = {
-  'nobody is ailing': { nodes: {} },
-  'there is a storm': { storm: true },
-  'the node has said so for less than two minutes': { lasted_ms: 119_000 },
-  'the node is silent': { silent: ['n1'] },
+  'no node is degraded': { nodes: {} },
+  'there is a mass failure': { storm: true },
+  'the node has been degraded for less than two minutes': { lasted_ms: 119_000 },
+  'the node is unreachable': { silent: ['n1'] },
   'the node is marked offline': { nodes: { n1: { ailing, offline: true } } },
-  'its host is being shut down': { nodes: { n1: { ailing, drained: true, returns: 'undrained' } } },
-  'many nodes say so at once': { nodes: { n1: { ailing }, n2: { ailing } } },
-  'it does not run': { ended: ['web'] },
-  'it is down': { instances: [anInstance('web', 'n1', { admin_state: 'down' })] },
-  'it cannot be migrated': { instances: [anInstance('web', 'n1', { hypervisor: 'lxc' })] },
-  'its policy permits less': {
+  'the host is being shut down': { nodes: { n1: { ailing, drained: true, returns: 'undrained' } } },
+  'many nodes are degraded at once': { nodes: { n1: { ailing }, n2: { ailing } } },
+  'the guest does not run': { ended: ['web'] },
+  'the instance is stopped': { instances: [anInstance('web', 'n1', { admin_state: 'down' })] },
+  'the hypervisor cannot migrate': { instances: [anInstance('web', 'n1', { hypervisor: 'lxc' })] },
+  'the repair policy forbids a migration': {
     instances: [anInstance('web', 'n1', { tags: ['ganeti:watcher:autorepair:fix-storage'] })],
   },
   'repair is suspended': { tags: ['ganeti:watcher:autorepair:suspend'] },
 };
 for (const [what, scene] of Object.entries(stays))
-  test(`a guest stays where it is while ${what}`, () => assert.equal(nextToMigrate(worldOf(scene)), null));
+  test(`no guest is migrated while ${what}`, () => assert.equal(nextToMigrate(worldOf(scene)), null));
 
-test('a suspension that carries a time ends with it', () => {
+test('a repair suspension with a timestamp ends at that time', () => {
   const until = (time: number) => ({ tags: [`ganeti:watcher:autorepair:suspend:${time}`] });
   assert.equal(nextToMigrate(worldOf(until(now + 1))), null);
   assert.equal(nextToMigrate(worldOf(until(now)))?.instance, 'i-web');
 });
 
-test('after a failure it is left alone for a minute, then two, up to an hour; others take their turn', () => {
+test('a failed migration is retried after a delay that doubles up to an hour, and others go first', () => {
   const instances = [anInstance('a', 'n1'), anInstance('b', 'n1')];
   const next = (count, ago_s, changes = {}) => {
     const attempts = anAttempt('i-a', 'degraded', { count, at_ms: now_ms - 1000 * ago_s, ...changes });
@@ -243,7 +243,7 @@ test('after a failure it is left alone for a minute, then two, up to an hour; ot
   assert.equal(next(21, 3_600), 'i-a');
 });
 
-test('one ailing node is believed, or a tenth of them; those marked offline do not count', () => {
+test('degraded nodes are evacuated only if there is one, or at most a tenth of the online nodes', () => {
   const nodes = (count: number, of: number, offline = 0) =>
     Array.from({ length: of }, (_, at) =>
       aNode(`n${at}`, {

@@ -55,7 +55,7 @@ function view(heard: HeardNode | null, changes: Partial<Node> = {}, led_ms = 5 *
 }
 const kind = (seen: EvidenceView, boot?: number) => evidenceFor(seen, 'node-1', boot)?.kind ?? null;
 
-test('it counts after T of silence, counted by this leader, for its boot and those before', () => {
+test('a fence confirmation is evidence after the failover timeout, for its boot and earlier ones', () => {
   assert.equal(kind(view(heardAt(now_ms - T), { word })), 'word');
   assert.match(
     evidenceFor(view(null, { word }), 'node-1')!.text,
@@ -71,7 +71,7 @@ test('it counts after T of silence, counted by this leader, for its boot and tho
   assert.equal(kind({ ...unseen, nodes: [{ ...node, boot: 3 }] }), null);
 });
 
-test('it is not taken of a node that is heard, nor by a leader that cannot know yet', () => {
+test('a fence confirmation is refused if the last heartbeat or the election is too recent', () => {
   const refusal = (heard: HeardNode | null, led_ms = 5 * T) =>
     confirmationRefusal(view(heard, {}, led_ms), node);
   assert.match(refusal(heardAt(now_ms - L + 1))!, /^node node1 is not off: its last heartbeat was 10 s ago/);
@@ -81,7 +81,7 @@ test('it is not taken of a node that is heard, nor by a leader that cannot know 
   assert.equal(refusal(null, L), null);
 });
 
-test('in the log: of the present boot, the last word counts, a higher boot or a hearing ends it', () => {
+test('a fence confirmation must name the current boot, and ends when it is dropped or the node boots', () => {
   const state = stateWith(...three_nodes);
   const said = () => state.get('nodes', 'node-1')?.word;
   refuses(state, vouch(3), 'stale', /node1 is in boot 1: expected 3/);
@@ -125,7 +125,7 @@ function leaderOf(state: ReturnType<typeof stateWith>, heard: Map<string, HeardN
   return { env, dropped, loop };
 }
 
-test('the word is dropped when the node is heard after it, in that boot, by this leader or the next', async () => {
+test('any leader drops a fence confirmation when the node sends a heartbeat after it', async () => {
   const state = stateWith(...three_nodes);
   const heard = new Map([['node-1', heardAt(null, 1)]]);
   const { env, dropped, loop } = leaderOf(state, heard);
@@ -151,7 +151,7 @@ test('the word is dropped when the node is heard after it, in that boot, by this
   next.loop.stop();
 });
 
-test('what it would mean is told before, and that it was given after', () => {
+test('a fence confirmation is previewed with the instances that move, and is shown by instance why', () => {
   const state = stateWith(...three_nodes, instanceAdd('web'), instanceAdd('db'));
   const tag = 'ganeti:watcher:autorepair:suspend';
   const db = state.list('instances').find(({ name }) => name === 'db')!;
@@ -182,7 +182,7 @@ test('what it would mean is told before, and that it was given after', () => {
   );
 });
 
-test('an instance that is to be down on a lost node: why says how to have it elsewhere', () => {
+test('instance why says how to start a stopped instance of a lost node elsewhere', () => {
   const state = stateWith(...three_nodes, instanceAdd('web', 'sharedfile'), instanceAdd('db', 'file'));
   const why = (name: string) => whyLines(state, state.get('instances', `instance-${name}`)!, 6).join('\n');
   accept(state, {
@@ -208,7 +208,7 @@ test('an instance that is to be down on a lost node: why says how to have it els
   assert.doesNotMatch(why('db'), /instance failover/);
 });
 
-test('data that is given up with a node is named before', () => {
+test('instances that would lose their data are named before a fence confirmation', () => {
   const state = stateWith(...three_nodes, instanceAdd('web', 'file'), instanceAdd('db', 'file'));
   const add = ['ganeti:watcher:autorepair:reinstall'];
   accept(state, { type: 'tags', time: 5, kind: 'instance', uuid: 'instance-web', add, remove: [] });
@@ -230,7 +230,7 @@ test('data that is given up with a node is named before', () => {
   assert.match(why(), /its data is lost: it will be reinstalled from its OS definition/);
 });
 
-test('a start that failed: why says with what, and what repair met with before somebody tried', () => {
+test('instance why shows the errors of the last automatic repair and the last manual start', () => {
   const state = stateWith(...three_nodes, instanceAdd('web', 'sharedfile'));
   const time = 5;
   const fails = (job: number, op: OpInput, why: string) => {

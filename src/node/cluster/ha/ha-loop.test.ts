@@ -52,7 +52,7 @@ function createBar(answers: (() => Promise<unknown>)[]) {
   return Object.assign(rig, { result });
 }
 
-test('a bar is lifted when the loss is applied, refused, or was never proposed', async () => {
+test('a node is no longer barred once its loss is applied, refused or never proposed', async () => {
   const errors: readonly (Error | null)[] = [
     null,
     new CommandRefused('stale', 'another boot'),
@@ -66,7 +66,7 @@ test('a bar is lifted when the loss is applied, refused, or was never proposed',
   }
 });
 
-test('of unknown outcome: barred until an entry proposed after it is applied', async () => {
+test('after a proposal with an unknown outcome, a node is barred until a later one is applied', async () => {
   const rig = createBar([
     () => Promise.reject(unknown()),
     () => Promise.reject(Object.assign(new Error('busy'), { outcome: 'not-proposed' })),
@@ -81,7 +81,7 @@ test('of unknown outcome: barred until an entry proposed after it is applied', a
   assert.equal(rig.barred, false);
 });
 
-test('of unknown outcome and the lead lost: nothing more is proposed', async () => {
+test('a former leader proposes nothing more after a proposal with an unknown outcome', async () => {
   const rig = createBar([() => Promise.reject(unknown())]);
   await rig.result;
   rig.stopped = true;
@@ -89,7 +89,7 @@ test('of unknown outcome and the lead lost: nothing more is proposed', async () 
   assert.deepEqual(rig.proposed, ['node-health']);
 });
 
-test('a higher boot is logged once; one that is refused does not keep the others from it; stopped, it is silent', async () => {
+test('a higher boot number is proposed until it is recorded, and only for a known node', async () => {
   const env = createTestEnv();
   const state = createState();
   assert.ok(state.apply(1, init).ok);
@@ -139,7 +139,7 @@ test('a higher boot is logged once; one that is refused does not keep the others
   assert.equal(env.timers, 0);
 });
 
-test('a node that joins is not taken for lost before it had T to be heard, however long this leader leads', async () => {
+test('a new node gets the whole failover timeout before it is declared lost', async () => {
   const env = createTestEnv();
   const state = createState();
   assert.ok(state.apply(1, init).ok);
@@ -278,7 +278,7 @@ function createRepairs(feature_level = init.cluster.feature_level) {
   return Object.assign(rig, { stop: () => loop.stop(), changeLeader, why: () => loop.explain(web).join() });
 }
 
-test('while its job is under way, and until its node has reported since, no second one is submitted', async () => {
+test('no second repair is submitted until the first has ended and the node has reported since', async () => {
   const rig = createRepairs();
   await rig.env.advance(5_000);
   assert.deepEqual(rig.ops, ['OP_INSTANCE_STARTUP']);
@@ -291,7 +291,7 @@ test('while its job is under way, and until its node has reported since, no seco
   rig.stop();
 });
 
-test('a job that begins and ends between two looks is waited for like any other', async () => {
+test('a repair that begins and ends between two passes is not repeated without a new report', async () => {
   const rig = createRepairs();
   rig.end_at_once = 'success';
   await rig.env.advance(10_000);
@@ -321,7 +321,7 @@ test('a guest that ends right after each start is started less and less often, a
   rig.stop();
 });
 
-test('a start that fails is counted; a guest that ran for a minute begins anew', async () => {
+test('failed starts double the delay, which is reset once the guest has run for a minute', async () => {
   const rig = createRepairs();
   rig.end_at_once = 'error';
   await reporting(rig, 10_000, false);
@@ -364,7 +364,7 @@ test('below feature level 7, a new leader counts the attempts of a repair from i
   rig.stop();
 });
 
-test('a failover whose guest ends again is a failure too', async () => {
+test('a failover counts as failed if its guest stops again soon', async () => {
   const rig = createRepairs();
   rig.boot = 2;
   rig.end_at_once = 'error';

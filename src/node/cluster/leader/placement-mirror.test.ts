@@ -7,7 +7,7 @@ import { lead, runOp } from '../../../ops/testing/harness.ts';
 import { aReport } from '../../../ops/testing/placement-state.ts';
 import { createMirror, createMirrorSender } from './placement-mirror.ts';
 
-test('the thread is sent the instances of nodes where something changed, and has what a view made anew would', async () => {
+test('the placement thread is sent only changed instances, and its view equals a fresh one', async () => {
   const world = createFakeWorld(4);
   for (const [at, name] of ['a', 'b', 'c'].entries())
     world.addInstance(name, { up: false, node: node_uuid(at + 1) });

@@ -193,7 +193,7 @@ function set(rig: Rig, stage: LeaseStage): void {
   rig.refusal = stage === 'ok' ? null : `stage ${stage}`;
 }
 
-test('pauses at the stage for it, resumes when the lease is back; the keeper is told in the right order', async () => {
+test('the keeper is told after a guest is paused, and before it is resumed under a new lease', async () => {
   const rig = createRig();
   add(rig, 'web');
   add(rig, 'own');
@@ -213,7 +213,7 @@ test('pauses at the stage for it, resumes when the lease is back; the keeper is 
   assert.deepEqual(rig.acts.slice(2), ['keeper web false', 'resume web']);
 });
 
-test('at the end of the lease it kills what is not proven paused, and only that', async () => {
+test('when the lease expires, only guests that are not proven to be paused are killed', async () => {
   const rig = createRig();
   add(rig, 'paused');
   add(rig, 'hangs');
@@ -245,7 +245,7 @@ test('one kill that hangs does not keep the others alive', async () => {
   assert.deepEqual([...rig.guests.keys()], ['a']);
 });
 
-test('one with mirrored disks is held as it is, never asked to stop, and let go when it is still ours, on its way or not', async () => {
+test('a guest with mirrored disks is frozen, not paused, and thawed if this node still owns it', async () => {
   const rig = createRig();
   for (const name of ['web', 'taken', 'leaving']) {
     add(rig, name);
@@ -265,7 +265,7 @@ test('one with mirrored disks is held as it is, never asked to stop, and let go 
   assert.deepEqual(rig.acts.slice(3).sort(), ['cleanup taken', 'let leaving go', 'let web go', 'stop taken']);
 });
 
-test('one that stands still only for the end of a migration is held: it would go on by itself when that fails', async () => {
+test('a guest paused by the end of a migration is frozen, because it could resume by itself', async () => {
   const rig = createRig();
   add(rig, 'web');
   rig.finishing.add('web');
@@ -278,7 +278,7 @@ test('one that stands still only for the end of a migration is held: it would go
   assert.deepEqual(rig.acts.slice(2), ['let web go']);
 });
 
-test('one that was stopped before it was held, as with a TPM, is resumed after it is thawed', async () => {
+test('a guest that was paused before it was frozen, as with a TPM, is resumed after the thaw', async () => {
   const rig = createRig();
   add(rig, 'web');
   rig.finishing.add('web');
@@ -291,7 +291,7 @@ test('one that was stopped before it was held, as with a TPM, is resumed after i
   assert.deepEqual(rig.acts, ['pause web', 'hold web', 'let web go', 'keeper web false', 'resume web']);
 });
 
-test('a pause that took effect after it was given up is undone when the lease is back', async () => {
+test('a pause that took effect after its timeout is undone when the lease is renewed', async () => {
   const rig = createRig();
   add(rig, 'web');
   rig.hung.add('web');
@@ -305,7 +305,7 @@ test('a pause that took effect after it was given up is undone when the lease is
   assert.equal(rig.guests.get('web')!.state, 'running');
 });
 
-test('a guest that was taken over meanwhile is ended, never resumed', async () => {
+test('a paused guest that another node has taken over is stopped, and never resumed', async () => {
   const rig = createRig();
   add(rig, 'web');
   rig.start();
@@ -318,7 +318,7 @@ test('a guest that was taken over meanwhile is ended, never resumed', async () =
   assert.ok(!rig.acts.includes('resume web'));
 });
 
-test('superseded, or the lease gone, while the keeper is told: not resumed', async () => {
+test('a guest is not resumed if its owner changes or the lease ends while the keeper is told', async () => {
   for (const spoil of [
     (rig: Rig) => rig.owners.set('u-web', { node: 'n2', boot: 4, epoch: 2 }),
     (rig: Rig) => {
@@ -342,7 +342,7 @@ test('superseded, or the lease gone, while the keeper is told: not resumed', asy
   }
 });
 
-test('ends what another node, boot or epoch owns, and what nobody knows, but only under a current state', async () => {
+test('unknown guests and those of another boot or epoch are stopped, but only under a lease', async () => {
   const rig = createRig();
   add(rig, 'ours', 3);
   add(rig, 'old', 2, 3);
@@ -360,7 +360,7 @@ test('ends what another node, boot or epoch owns, and what nobody knows, but onl
   assert.deepEqual([...rig.guests.keys()], ['ours']);
 });
 
-test('a guest of the same name that began meanwhile is not the one to end', async () => {
+test('a new guest with the name of an outdated one is not stopped in its place', async () => {
   const rig = createRig();
   add(rig, 'web', 1, 2);
   let lists = 0;
@@ -375,7 +375,7 @@ test('a guest of the same name that began meanwhile is not the one to end', asyn
   assert.deepEqual(rig.acts, []);
 });
 
-test('pauses that an earlier agent left are resumed', async () => {
+test('a guest that an earlier agent has paused is resumed', async () => {
   const rig = createRig();
   add(rig, 'web');
   rig.guests.get('web')!.state = 'paused';
@@ -384,7 +384,7 @@ test('pauses that an earlier agent left are resumed', async () => {
   assert.equal(rig.guests.get('web')!.state, 'running');
 });
 
-test('a guest that is on its way to another host goes on only once that is over', async () => {
+test('a paused guest that is being migrated is resumed only after the migration has ended', async () => {
   const rig = createRig();
   add(rig, 'web');
   rig.guests.get('web')!.state = 'paused';
@@ -406,7 +406,7 @@ test('a guest that is on its way to another host goes on only once that is over'
   assert.equal(rig.guests.get('web')?.state, 'running');
 });
 
-test('a migration that begins while a guest is to be resumed keeps it where it is', async () => {
+test('a guest stays paused if a migration begins just before it would be resumed', async () => {
   const rig = createRig();
   add(rig, 'web');
   rig.guests.get('web')!.state = 'paused';
@@ -419,7 +419,7 @@ test('a migration that begins while a guest is to be resumed keeps it where it i
   assert.ok(!rig.acts.includes('resume web'));
 });
 
-test('a process whose memory is needed elsewhere stays as it is, whatever becomes of the lease, until it is not', async () => {
+test('the source of a post-copy migration is kept at every lease stage, until its job fails', async () => {
   const rig = createRig();
   add(rig, 'web');
   rig.guests.get('web')!.state = 'paused';
@@ -440,7 +440,7 @@ test('a process whose memory is needed elsewhere stays as it is, whatever become
   assert.ok(!rig.guests.has('web'));
 });
 
-test('a copy that waits for its state is left alone as long as it is awaited, and is ended then', async () => {
+test('an incoming guest is left alone while its migration is recorded, and stopped otherwise', async () => {
   const rig = createRig();
   add(rig, 'web', 2);
   rig.guests.get('web')!.state = 'paused';
@@ -458,7 +458,7 @@ test('a copy that waits for its state is left alone as long as it is awaited, an
   }
 });
 
-test('a listing that hangs is given up, and looked at again', async () => {
+test('a listing of the guests that hangs times out and is retried', async () => {
   const rig = createRig();
   add(rig, 'web');
   rig.hung.add('list');
@@ -470,7 +470,7 @@ test('a listing that hangs is given up, and looked at again', async () => {
   assert.deepEqual(rig.acts, ['pause web', 'keeper web true']);
 });
 
-test('a wake that brings nothing new waits for the next look; one that does is answered at once', async () => {
+test('a wake-up causes an immediate check only if something has changed', async () => {
   const rig = createRig();
   add(rig, 'web');
   const guard = rig.start();
@@ -535,25 +535,25 @@ function lease(rig: Rig) {
 for (const { what, before, paused_ms, killed_ms, late_ms = 2 } of [
   { what: 'no renewal is granted any more', before: [], paused_ms: 6_500, killed_ms: 10_000 },
   {
-    what: 'one more came while it was suspect',
+    what: 'one more grant arrives while the lease is suspect',
     before: [[5_000, 'grant']],
     paused_ms: 11_500,
     killed_ms: 15_000,
   },
   {
-    what: 'the next lease is a shorter one',
+    what: 'the next lease is shorter',
     before: [[100, 'grant for 1 s']],
     paused_ms: 750,
     killed_ms: 1_100,
   },
   {
-    what: 'renewals come and are taken in',
+    what: 'several renewals are granted first',
     before: [1, 2, 3, 4].map((s) => [s * 1_000, 'grant']),
     paused_ms: 10_500,
     killed_ms: 14_000,
   },
   {
-    what: 'the host was suspended while it was suspect, for longer than up to the pause',
+    what: 'the host is suspended until after the pause is due',
     before: [[4_020, 'suspend']],
     paused_ms: 8_020,
     late_ms: 50,
@@ -576,7 +576,7 @@ for (const { what, before, paused_ms, killed_ms, late_ms = 2 } of [
   killed_ms: number;
   late_ms?: number;
 }[]) {
-  test(`on time: ${what}`, async () => {
+  test(`guests are paused and killed on time if ${what}`, async () => {
     const rig = createRig();
     add(rig, 'web');
     add(rig, 'deaf');
@@ -610,7 +610,7 @@ for (const { what, before, paused_ms, killed_ms, late_ms = 2 } of [
   });
 }
 
-test('looks seldom whatever the stage, once all is proven', async () => {
+test('the guard checks rarely at every lease stage, unless a pause is still unproven', async () => {
   const rig = createRig();
   add(rig, 'web');
   const { at } = lease(rig);
@@ -631,7 +631,7 @@ test('looks seldom whatever the stage, once all is proven', async () => {
   assert.equal(at('pause web'), 6_500);
 });
 
-test('what is not proven paused yet is looked at all the time, and what hangs every quarter of a second', async () => {
+test('an unproven pause is checked continuously, and a hung one every 250 ms', async () => {
   const rig = createRig();
   add(rig, 'begins');
   // The guest's CPUs have not started yet, so a pause does not prove that it will stay stopped.
@@ -651,7 +651,7 @@ test('what is not proven paused yet is looked at all the time, and what hangs ev
   assert.ok(slow.looks >= 8 && slow.looks <= 12, `${slow.looks} looks`);
 });
 
-test('a start that takes effect after the stage began is found when its step ends, or with the next look', async () => {
+test('a guest that starts in the pause stage is paused when its step ends, or within a second', async () => {
   for (const [tells, most_ms] of [
     [true, 5],
     [false, 1_000],
@@ -668,7 +668,7 @@ test('a start that takes effect after the stage began is found when its step end
   }
 });
 
-test('a step that ends while a look is under way is followed by another look', async () => {
+test('a step that ends during a check causes another check', async () => {
   const rig = createRig();
   set(rig, 'pause');
   rig.owners.set('u-web', { node: 'n1', boot: 1, epoch: 1 });
@@ -687,7 +687,7 @@ test('a step that ends while a look is under way is followed by another look', a
   assert.deepEqual(rig.acts, ['pause web', 'keeper web true']);
 });
 
-test('a lease that was away for a moment only while a guest was to be resumed: resumed all the same', async () => {
+test('a guest is resumed even if the lease was briefly lost during the first attempt', async () => {
   const rig = createRig();
   add(rig, 'web');
   set(rig, 'pause');
@@ -708,7 +708,7 @@ test('a lease that was away for a moment only while a guest was to be resumed: r
   ]);
 });
 
-test('a lease that counts once an entry is applied: resumed then, although nothing wakes', async () => {
+test('a guest is resumed without a wake-up once the Raft log entry of the lease is applied', async () => {
   const rig = createRig();
   add(rig, 'web');
   set(rig, 'pause');
@@ -726,7 +726,7 @@ test('a lease that counts once an entry is applied: resumed then, although nothi
   assert.ok(before <= 5, `${before} looks until then`);
 });
 
-test('disarmed: a guest runs on without a lease', async () => {
+test('a guest keeps running without a lease while HA is disarmed', async () => {
   const rig = createRig();
   add(rig, 'web');
   rig.armed = false;

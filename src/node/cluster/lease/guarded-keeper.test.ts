@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { ProcessKeeper, ProcessSpec } from '../../../drivers/process/types.ts';
 import { guardedKeeper } from './guarded-keeper.ts';
 
-test('asks in the moment of the spawn, and lets the rest pass', async () => {
+test('each spawn is checked when it happens, and other calls pass through to the keeper', async () => {
   const calls: string[] = [];
   const keeper: ProcessKeeper = {
     spawn: async (spec) => {

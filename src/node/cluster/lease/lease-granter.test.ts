@@ -61,7 +61,7 @@ const renewal = (overrides: Partial<LeaseRenewal> = {}): LeaseRenewal => ({
 const refused = (pattern: RegExp) => (error: unknown) =>
   error instanceof LeaseRefused && error.code === 'refused' && pattern.test(error.message);
 
-test('routine renewals wait for each other, an urgent one for nobody', async () => {
+test('routine renewals are batched, and an urgent one starts a round at once', async () => {
   const { granter, rounds, timers } = setUp();
   const a = granter.renew(renewal({ urgent: false }));
   const b = granter.renew(renewal({ node: 'b', urgent: false }));
@@ -78,7 +78,7 @@ test('routine renewals wait for each other, an urgent one for nobody', async () 
   assert.deepEqual([(await later).index, (await urgent).index], [11, 11]);
 });
 
-test('one round serves all that came before it began; who comes later waits for the next', async () => {
+test('a round grants only the renewals that arrived before it began', async () => {
   const { granter, rounds, world } = setUp();
   const a = granter.renew(renewal());
   assert.equal(rounds.length, 1);
@@ -104,7 +104,7 @@ test('one round serves all that came before it began; who comes later waits for 
   assert.equal((await b).index, 15);
 });
 
-test('without a quorum nothing is granted, and a round that hangs ends after L', async () => {
+test('nothing is granted without a quorum, or if the round times out', async () => {
   const { granter, rounds, timers } = setUp();
   const lost = granter.renew(renewal());
   rounds[0]!.reject(new Error('not leader'));
@@ -132,7 +132,7 @@ test('a barred node is granted nothing, not even by a round under way, until eve
   assert.equal((await again).sent_at_ms, 800);
 });
 
-test('older boots, strangers and late renewals are refused by name', async () => {
+test('renewals of unknown nodes, of older boots or out of order are refused with the reason', async () => {
   const { granter, rounds, world } = setUp();
   await assert.rejects(granter.renew(renewal({ node: 'x' })), refused(/x is not a node/));
   const second = granter.renew(renewal({ boot: 2, sent_at_ms: 50 }));
@@ -150,7 +150,7 @@ test('older boots, strangers and late renewals are refused by name', async () =>
   assert.equal((await restarted).sent_at_ms, 60, 'an agent that came back counts from one again');
 });
 
-test('after stop, and when the term changed, nothing is granted and nothing remembered', async () => {
+test('a granter grants nothing after it was stopped or the term has changed', async () => {
   const { granter, rounds } = setUp();
   const waiting = granter.renew(renewal());
   granter.stop();
@@ -167,7 +167,7 @@ test('after stop, and when the term changed, nothing is granted and nothing reme
   await assert.rejects(later, refused(/no longer the leader/));
 });
 
-test('lowered parameters: the larger values count as long as the node may hold them', async () => {
+test('after the lease is shortened, the longer one counts for as long as a node may hold it', async () => {
   const { granter, rounds, world } = setUp();
   const first = granter.renew(renewal());
   rounds[0]!.resolve({ index: 1, term: 1 });
@@ -185,7 +185,7 @@ test('lowered parameters: the larger values count as long as the node may hold t
   assert.equal(granter.heard().get('a')?.lease_ms, 2000);
 });
 
-test('a node whose replica stands still for T is granted nothing and not counted as heard', async () => {
+test('a node whose Raft log is stuck for the failover timeout gets no lease', async () => {
   const { granter, rounds, world } = setUp();
   const first = granter.renew(renewal());
   rounds[0]!.resolve({ index: 1, term: 1 });
@@ -200,7 +200,7 @@ test('a node whose replica stands still for T is granted nothing and not counted
   await better;
 });
 
-test('guests that are reported as before are the same array as before', () => {
+test('an unchanged list of guests is stored as the same array', () => {
   const { granter } = setUp();
   function reported(state: string) {
     const guests = [{ name: 'web', uuid: 'web', epoch: 1, state, memory_mib: 1, vcpus: 1 }];

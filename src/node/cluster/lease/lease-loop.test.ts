@@ -85,7 +85,7 @@ function createRig() {
   return Object.assign(rig, { loop });
 }
 
-test('before the first grant nothing may start and nothing is paused; then until sent-at + L', async () => {
+test('nothing starts before the first grant, whose lease counts from when the renewal was sent', async () => {
   const rig = createRig();
   await rig.env.advance(10);
   assert.equal(rig.loop.stage(), 'suspect');
@@ -100,7 +100,7 @@ test('before the first grant nothing may start and nothing is paused; then until
   rig.loop.stop();
 });
 
-test('a grant counts for starting only once its index is applied here', async () => {
+test('a grant permits starts only once its Raft log index is applied on this node', async () => {
   const rig = createRig();
   await rig.env.advance(10);
   rig.applied = 49;
@@ -112,7 +112,7 @@ test('a grant counts for starting only once its index is applied here', async ()
   rig.loop.stop();
 });
 
-test('an answer that comes late, and of an older term, changes nothing', async () => {
+test('a late grant from an older term changes nothing', async () => {
   const rig = createRig();
   await rig.env.advance(1_010);
   const [first, second] = rig.asked.filter((call) => call.method === 'lead.renew');
@@ -137,7 +137,7 @@ test('in a large cluster, each late renewal goes through one peer, and through a
   rig.loop.stop();
 });
 
-test('in doubt it asks through peers that are up, not the leader twice, not itself', async () => {
+test('a node with a suspect lease also renews through reachable peers, until it gets a grant', async () => {
   const rig = createRig();
   rig.up.delete(4);
   await rig.env.advance(10);
@@ -156,7 +156,7 @@ test('in doubt it asks through peers that are up, not the leader twice, not itse
   rig.loop.stop();
 });
 
-test('a leader that froze does not use up the calls: whoever leads next is asked at once', async () => {
+test('calls to a hung leader are bounded, and a new leader is asked at once', async () => {
   const rig = createRig();
   await rig.env.advance(9_500);
   const open = rig.asked.filter((call) => call.member === 2 && !call.signal?.aborted);
@@ -170,7 +170,7 @@ test('a leader that froze does not use up the calls: whoever leads next is asked
   assert.ok(rig.asked.every((call) => call.signal?.aborted));
 });
 
-test('a burst of news sends a bounded number, and gives up none that is young', async () => {
+test('a burst of changes sends at most three renewals, and aborts none of them', async () => {
   const rig = createRig();
   await rig.env.advance(10);
   rig.asked[0]!.grant();
@@ -184,7 +184,7 @@ test('a burst of news sends a bounded number, and gives up none that is young', 
   rig.loop.stop();
 });
 
-test('a host that cannot be looked at renews with what it knew last; one never seen does not', async () => {
+test('a node that cannot collect its status renews with its last report', async () => {
   const rig = createRig();
   rig.facts = () => Promise.reject(new Error('statfs hangs'));
   await rig.env.advance(1_000);
@@ -198,7 +198,7 @@ test('a host that cannot be looked at renews with what it knew last; one never s
   rig.loop.stop();
 });
 
-test('news that came during a look is in the next renewal', async () => {
+test('a change during the collection of a report is in the next renewal', async () => {
   const rig = createRig();
   await rig.env.advance(10);
   const slow = Promise.withResolvers<LeaseRenewal['live']>();
@@ -244,7 +244,7 @@ test('a report is sent until the leader of this term has it, and again when it c
   rig.loop.stop();
 });
 
-test('the host is looked at thoroughly for every tenth renewal, and for an urgent one', async () => {
+test('a full report is collected for every tenth renewal, and for an urgent one', async () => {
   const rig = createRig();
   const looks: boolean[] = [];
   rig.facts = async (thorough) => {

@@ -21,7 +21,7 @@ const grant: LeaseGrant = {
 };
 const taken = takeGrant(no_node_lease, grant);
 
-test('counted from the sending, whenever the grant arrives', () => {
+test('a lease counts from when its renewal was sent, not from when the grant arrives', () => {
   assert.deepEqual(taken.lease, { deadline_ms: 11_000, index: 40, lease_ms: 10_000, guard_slack_ms: 2000 });
   assert.equal(stageOf(50_000, taken.lease), 'kill', 'arrived too late to count');
 });
@@ -45,7 +45,7 @@ test('late, older or foreign grants change nothing', () => {
   assert.equal(next.lease.index, 40, 'what had to be applied once has to be applied still');
 });
 
-test('stages at 0.3, 0.65 and 1 L since the sending', () => {
+test('the stages suspect, pause and kill begin at 30 %, 65 % and 100 % of the lease', () => {
   const at = (ms: number) => stageOf(1000 + ms, taken.lease);
   assert.deepEqual([0, 2999, 3000, 6499, 6500, 9999, 10_000].map(at), [
     'ok',
@@ -63,7 +63,7 @@ test('stages at 0.3, 0.65 and 1 L since the sending', () => {
   );
 });
 
-test('starts only on a lease that is ok and an index that is applied', () => {
+test('a guest may start only if the lease is at the stage ok and its index is applied', () => {
   assert.equal(startRefusal(1500, taken.lease, 40), null);
   assert.match(startRefusal(1500, taken.lease, 39) ?? '', /at entry 39, needs 40/);
   assert.match(startRefusal(4000, taken.lease, 40) ?? '', /suspect/);
@@ -71,7 +71,7 @@ test('starts only on a lease that is ok and an index that is applied', () => {
   assert.match(startRefusal(0, no_node_lease.lease, 40) ?? '', /no lease yet/);
 });
 
-test('the holder tells whether a grant counted', () => {
+test('take returns true for a new grant, and false for a repeated one', () => {
   const lease = createNodeLease();
   assert.equal(lease.take(grant), true);
   assert.equal(lease.take(grant), false);
@@ -79,7 +79,7 @@ test('the holder tells whether a grant counted', () => {
   assert.equal(lease.mayStart(1500, 40), null);
 });
 
-test('a renewal that is an entry ahead stops no start, as long as the lease before it is fresh', () => {
+test('a grant whose index is not applied yet blocks no start while the previous lease is fresh', () => {
   const lease = createNodeLease();
   lease.take(grant);
   const { sent_at_ms, sequence, index, lease_ms } = grant;

@@ -148,7 +148,7 @@ test('a crash at any step leaves the old, faulty replica or a new one with an em
   assert.ok(crashes > 5, `${crashes} crashes`);
 });
 
-test('its peers know it by the new number; a number that is not higher is none', async () => {
+test('a damaged host restarts once with a higher member ID, and ignores its current one', async () => {
   const host = await damaged();
   const { env, deps, restarts } = fakes(host);
   const watch = watchOwnNumber(deps);
@@ -165,7 +165,7 @@ test('its peers know it by the new number; a number that is not higher is none',
   assert.equal(env.timers, 0);
 });
 
-test('the log itself tells, too', async () => {
+test('a host also restarts when its own Raft log gives it a higher member ID', async () => {
   const { deps, state, restarts } = fakes(await damaged());
   const watch = watchOwnNumber(deps);
   assert.ok(state.apply(1, init).ok);
@@ -178,7 +178,7 @@ test('the log itself tells, too', async () => {
   assert.deepEqual(restarts, ['the member ID changed from 3 to 9']);
 });
 
-test('the peers of the configuration are kept in member.json, once they are current and until it stops', async () => {
+test('the peers are saved in member.json only while the state is current and the watch runs', async () => {
   const host = await damaged();
   const { env, deps, seen } = fakes(host);
   let known = peers;

@@ -105,7 +105,7 @@ test('a short loss of the network moves nothing, and a restart waits longer than
   );
 });
 
-test('a failed migration is followed by a restart only if the policy allows it and the guest is of no use', () => {
+test('a restart follows a failed migration only if the policy allows it and the guest is cut off', () => {
   const failed = tried('MIGRATE', 30);
   assert.equal(step(60, cut_off, failed), 'restart-elsewhere');
   assert.equal(step(60, cut_off, failed, policy('migrate')), 'migrate');

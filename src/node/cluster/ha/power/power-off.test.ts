@@ -81,7 +81,7 @@ function wantedIn(scene: Scene): readonly Wanted[] {
   ]);
 }
 
-test('who has been silent for T, with an instance that nobody ends there and that may be started elsewhere', () => {
+test('an unreachable node is powered off if an instance on it cannot fail over otherwise', () => {
   const [wanted, ...rest] = wantedIn({});
   assert.deepEqual(rest, []);
   assert.deepEqual([wanted!.name, wanted!.boot], ['node1', 1]);
@@ -94,28 +94,28 @@ test('who has been silent for T, with an instance that nobody ends there and tha
 });
 
 const not: Readonly<Record<string, Scene>> = {
-  'unless the cluster says so': { ha: { power_off: 'no' } },
-  'before T': { silent_ms: T - 1 },
-  'before T for all that less was asked for': { silent_ms: T - 1, ha: { power_off_after_ms: 1 } },
-  'before the patience that was asked for': {
+  'unless power_off is enabled': { ha: { power_off: 'no' } },
+  'before the failover timeout': { silent_ms: T - 1 },
+  'before the failover timeout, despite a shorter delay': { silent_ms: T - 1, ha: { power_off_after_ms: 1 } },
+  'before the configured delay': {
     silent_ms: 4 * minute - 1,
     ha: { power_off_after_ms: 4 * minute },
   },
-  'by a leader of less than T': { silent_ms: 5 * minute, led_ms: T - 1 },
-  'in a storm': { storm: true },
-  'while more than three tenths are silent, in whatever time': { also_silent: 3 },
-  'for a guarded instance': { instance: { guarded: true } },
-  'for an instance that is down': { instance: { admin_state: 'down' } },
-  'for one of an earlier boot': { instance: { owner: { node: 'node-1', boot: 0, epoch: 1 } } },
-  'for one whose policy forbids it': { instance: { tags: ['ganeti:watcher:autorepair:suspend'] } },
-  'for one whose disks are there alone': { instance: { disk_template: 'file' } },
-  'without a program': { program: '' },
-  'once its board says that it is off': { off: true },
-  'of a node that is marked offline': { node: { offline: true } },
-  'of a node not seen since a recovery': { unseen: true },
+  'by a leader that has led for less than the failover timeout': { silent_ms: 5 * minute, led_ms: T - 1 },
+  'during a mass failure': { storm: true },
+  'while more than 30 % of the nodes are unreachable': { also_silent: 3 },
+  'for an HA-managed instance': { instance: { guarded: true } },
+  'for a stopped instance': { instance: { admin_state: 'down' } },
+  'for an instance of an earlier boot': { instance: { owner: { node: 'node-1', boot: 0, epoch: 1 } } },
+  'for an instance whose repair is suspended': { instance: { tags: ['ganeti:watcher:autorepair:suspend'] } },
+  'for an instance with local disks': { instance: { disk_template: 'file' } },
+  'without an OOB program': { program: '' },
+  'once its BMC says that it is off': { off: true },
+  'if it is marked offline': { node: { offline: true } },
+  'if it has not been seen since a cluster recovery': { unseen: true },
 };
 for (const [what, scene] of Object.entries(not))
-  test(`not ${what}`, () => assert.deepEqual(wantedIn(scene), []));
+  test(`a node is not powered off ${what}`, () => assert.deepEqual(wantedIn(scene), []));
 
 /**
  * Sets up a leader's power switch for `count` nodes. The nodes in `rig.wanted`, initially `names`, are to be
@@ -184,7 +184,7 @@ function setUp(count: number, ...names: readonly string[]) {
   return rig;
 }
 
-test('the attempt is in the log before the program is run, and what came of it after; once a boot', async () => {
+test('a power-off is recorded before and after its program runs, and happens once per boot', async () => {
   const rig = setUp(10, 'n2');
   let run_before = -1;
   rig.onPropose = ({ state }) => {
@@ -202,7 +202,7 @@ test('the attempt is in the log before the program is run, and what came of it a
   assert.equal(rig.run.length, 2, 'another boot');
 });
 
-test('one that was heard while the attempt was recorded is left alone', async () => {
+test('a node that sends a heartbeat while the attempt is recorded is not powered off', async () => {
   const rig = setUp(10, 'n2');
   rig.onPropose = () => {
     rig.wanted = [];
@@ -211,7 +211,7 @@ test('one that was heard while the attempt was recorded is left alone', async ()
   assert.deepEqual([rig.run, rig.recorded], [[], ['n2 begun', 'n2 failed']]);
 });
 
-test('a failure is tried again after 30 s, then later and later', async () => {
+test('a failed power-off is retried after 30 s, and the delay doubles up to ten minutes', async () => {
   const rig = setUp(10, 'n2');
   rig.fails = true;
   const leader = rig.leader();
@@ -230,7 +230,7 @@ test('a failure is tried again after 30 s, then later and later', async () => {
   assert.equal(rig.nodes.get('n2')!.power_off!.result, 'no route to the board');
 });
 
-test('of ten nodes one in ten minutes, of thirty three; a new leader counts what the log knows', async () => {
+test('at most a tenth of the nodes are powered off in ten minutes, even if the leader changes', async () => {
   const rig = setUp(10, 'n2', 'n3');
   await rig.look(rig.leader(), 9 * minute);
   assert.deepEqual(rig.run, ['/oob n2']);
@@ -245,7 +245,7 @@ test('of ten nodes one in ten minutes, of thirty three; a new leader counts what
   assert.equal(more.run.length, 3);
 });
 
-test('an attempt of days ago is no attempt of the last ten minutes', async () => {
+test('a power-off of days ago does not count towards the limit for ten minutes', async () => {
   const rig = setUp(10, 'n2', 'n3');
   await rig.look(rig.leader());
   rig.wall_s += 3 * 86_400;
@@ -253,7 +253,7 @@ test('an attempt of days ago is no attempt of the last ten minutes', async () =>
   assert.deepEqual(rig.run, ['/oob n2', '/oob n3']);
 });
 
-test('an attempt whose leader did not live to record its end counts as failed', async () => {
+test('a power-off whose leader died before it recorded the result is retried after 30 s', async () => {
   const rig = setUp(10, 'n2');
   const power_off = {
     boot: 3,

@@ -94,7 +94,7 @@ function look(attempt: Attempt, scene: Scene) {
   return next;
 }
 
-test('a job that has not ended says nothing; one that ended badly or is gone is a failure; one that ended well is none yet', () => {
+test('an attempt fails if its job has failed or is gone, and is done if its job has succeeded', () => {
   const running = at('running', 5);
   assert.deepEqual(look(running, { job: { status: 'running', end_timestamp: null } }), running);
   assert.deepEqual(look(running, { job: { status: 'error', end_timestamp: 1 } }), at('failed'));
@@ -102,7 +102,7 @@ test('a job that has not ended says nothing; one that ended badly or is gone is 
   assert.deepEqual(look(running, { job: { status: 'success', end_timestamp: 1 } }), at('done'));
 });
 
-test('a guest that ended again within a minute of its start is a failure; one that ran for a minute is repaired', () => {
+test('a repair has failed if the guest stops within a minute, and is forgotten after a minute', () => {
   assert.deepEqual(look(at('done'), { now_ms: start_ms + 100 }), at('failed', start_ms + 100));
   const last_ms = start_ms + stable_ms - 1;
   assert.deepEqual(look(at('done'), { now_ms: last_ms }), at('failed', last_ms));
@@ -111,7 +111,7 @@ test('a guest that ended again within a minute of its start is a failure; one th
   assert.equal(look(at('done'), { now_ms: start_ms + stable_ms }), undefined);
 });
 
-test('it takes a report that is newer than the start and the last job, from a node that is well', () => {
+test('an attempt is judged only by a report of a reachable node that is newer than the last job', () => {
   const now_ms = start_ms + 500;
   assert.deepEqual(look(at('done'), { now_ms, age_ms: 400, job_ended_at_ms: now_ms - 400 }), at('done'));
   assert.deepEqual(look(at('done'), { now_ms, job_ended_at_ms: start_ms }), at('failed', now_ms));

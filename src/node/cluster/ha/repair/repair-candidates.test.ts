@@ -180,7 +180,7 @@ function decisions(world: HaWorld) {
   };
 }
 
-test('the deciders come to the same without the instances that are at rest', () => {
+test('the HA decisions are the same if only the repair candidates are considered', () => {
   const seen = new Set<string>();
   let [shown, all] = [0, 0];
   for (let seed = 0; seed < 150; seed++) {

@@ -126,50 +126,50 @@ function wantedIn(scene: Scene): readonly string[] {
 }
 
 const gets: Readonly<Record<string, Scene>> = {
-  'one whose host has been silent for ten minutes': {},
-  'for so long as was asked for': { silent_ms: 3 * minute, patience_ms: 3 * minute },
-  'though it is called in sync, too': { mirror: { in_sync: ['node-1', 'node-2'] } },
-  'where the policy permits no more than that': {
+  'if the secondary node has been unreachable for ten minutes': {},
+  'after the configured delay': { silent_ms: 3 * minute, patience_ms: 3 * minute },
+  'even if the unreachable replica is recorded as in sync': { mirror: { in_sync: ['node-1', 'node-2'] } },
+  'if the policy allows only fix-storage': {
     instance: { tags: ['ganeti:watcher:autorepair:fix-storage'] },
   },
-  'one that keeps failing on a host that is well': { silent_ms: 100, keeps_failing: 1 },
-  'one whose host has stayed off after shutdowns ended the quorum': { second: { disarmed: 'shutdown-1' } },
-  'one that has none': { mirror: { nodes: ['node-1'] } },
-  'that failed long ago': {
+  'if the replica keeps failing on a reachable host': { silent_ms: 100, keeps_failing: 1 },
+  'if the host has stayed off after shutdowns ended the quorum': { second: { disarmed: 'shutdown-1' } },
+  'if the disk has no secondary': { mirror: { nodes: ['node-1'] } },
+  'once the delay after a failure has passed': {
     attempts: anAttempt('web', 'secondary', { count: 3, at_ms: now_ms - 4_000 }),
   },
 };
 for (const [what, scene] of Object.entries(gets))
-  test(`another second copy: ${what}`, () => assert.deepEqual(wantedIn(scene), ['web']));
+  test(`a new secondary is created ${what}`, () => assert.deepEqual(wantedIn(scene), ['web']));
 
 const not: Readonly<Record<string, Scene>> = {
-  'for a host that may only reboot': { silent_ms: 10 * minute - 1 },
-  'before T for all that less was asked for': { silent_ms: 10_000, patience_ms: 0 },
-  'by a leader that has not waited itself': { led_ms: 10 * minute - 1 },
+  'for a host that may only be rebooting': { silent_ms: 10 * minute - 1 },
+  'before the failover timeout, despite a shorter delay': { silent_ms: 10_000, patience_ms: 0 },
+  'by a leader that has led for less than the delay': { led_ms: 10 * minute - 1 },
   'for a host that is back': { silent_ms: 100 },
-  'for what a former copy did': { silent_ms: 100, keeps_failing: 1, mirror: { since: 3 } },
-  'for one that may be the better since a recovery': { mirror: { doubted: true, own_failed: true } },
+  'for the failures of a former replica': { silent_ms: 100, keeps_failing: 1, mirror: { since: 3 } },
+  'in place of a doubted replica whose primary has failed': { mirror: { doubted: true, own_failed: true } },
   'while an administrator has disarmed HA': { second: { disarmed: 'work' } },
-  'in a storm': { storm: true },
-  'while the host of the copy that counts is silent': { owner_silent_ms: 5_000 },
-  'for one whose owner was in an earlier boot': {
+  'during a mass failure': { storm: true },
+  'while the primary node is unreachable': { owner_silent_ms: 5_000 },
+  'for an instance that is owned under an earlier boot': {
     instance: { owner: { node: 'node-1', boot: 0, epoch: 1 } },
   },
-  'for one that is down': { instance: { admin_state: 'down' } },
-  'for one that does not run': { runs: false },
-  'for one that a job works on': { jobs: onlyJob('web', aJob('MOVE_DISK'), 'none') },
-  'for one that is suspended': { instance: { tags: ['ganeti:watcher:autorepair:suspend'] } },
-  'where every other node is drained': { others: { drained: true } },
-  'where the others have something of it still': { mirror: { stale: ['node-3', 'node-4', 'node-5'] } },
-  'while its job runs': { jobs: onlyJob('web', aJob('REPLACE_DISKS', 'secondary')) },
+  'for a stopped instance': { instance: { admin_state: 'down' } },
+  'for a guest that does not run': { runs: false },
+  'for an instance that a job works on': { jobs: onlyJob('web', aJob('MOVE_DISK'), 'none') },
+  'for an instance whose repair is suspended': { instance: { tags: ['ganeti:watcher:autorepair:suspend'] } },
+  'if every other node is drained': { others: { drained: true } },
+  'if every other node still has a stale replica': { mirror: { stale: ['node-3', 'node-4', 'node-5'] } },
+  'while an earlier replacement runs': { jobs: onlyJob('web', aJob('REPLACE_DISKS', 'secondary')) },
   'soon after a failure': {
     attempts: anAttempt('web', 'secondary', { count: 3, at_ms: now_ms - 3_999 }),
   },
 };
 for (const [what, scene] of Object.entries(not))
-  test(`no other second copy ${what}`, () => assert.deepEqual(wantedIn(scene), []));
+  test(`no new secondary is created ${what}`, () => assert.deepEqual(wantedIn(scene), []));
 
-test('two at a time from a node, those on their way counted', () => {
+test('at most two secondaries are rebuilt from one node at a time, including running jobs', () => {
   const instances = ['a', 'b', 'c', 'd'];
   assert.deepEqual(wantedIn({ instances }), ['a', 'b']);
   const jobs = onlyJob('d', aJob('REPLACE_DISKS', 'secondary'));
