@@ -45,7 +45,7 @@ const frozen = (signal: AbortSignal | undefined) =>
     signal?.addEventListener('abort', () => reject(new RpcError('canceled', 'given up')));
   });
 
-test('a call goes on across everything that says nothing of its fate, under one key', async () => {
+test('a call is retried with the same key after every error that leaves its outcome unknown', async () => {
   const codes = ['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed'];
   const rig = createRig(async (_signal, attempt) => {
     const code = codes[attempt - 1];
@@ -59,7 +59,7 @@ test('a call goes on across everything that says nothing of its fate, under one 
   assert.equal(rig.env.timers, 0);
 });
 
-test('what the node says ends it: failed, refused, and what nobody expected', async () => {
+test('a call is not retried if the node answers with a failure or a refusal', async () => {
   for (const [code, expected] of [
     ['failed', 'failed'],
     ['refused', 'refused'],
@@ -71,7 +71,7 @@ test('what the node says ends it: failed, refused, and what nobody expected', as
   }
 });
 
-test('evidence of its loss ends the wait for a node that hangs; an unknown node is lost', async () => {
+test('a call fails with node-lost if there is evidence of the loss, or the node is unknown', async () => {
   const rig = createRig(frozen);
   const lost = assert.rejects(rig.call(), {
     code: 'node-lost',
@@ -100,7 +100,7 @@ test('an abort ends the wait at once, also between two attempts', async () => {
   assert.equal(pausing.env.timers, 0);
 });
 
-test('a refusal of the state is an error with its code', async () => {
+test('a command that the state machine refuses throws CommandRefused with its code', async () => {
   const refused = { ok: false, error: { code: 'stale', message: 'too late' } };
   await assert.rejects(
     proposeCommand(

@@ -71,7 +71,7 @@ async function serve(
 
 const echo: ApiHandler = async (params) => params;
 
-test('lines cut anywhere, even within a character, several at once, empty ones', async (t) => {
+test('requests are parsed even if they arrive byte by byte or with empty lines between them', async (t) => {
   const client = await (await serve(t, { echo }))();
   const bytes = Buffer.from(
     `{"id":1,"method":"echo","params":{"name":"Zürich"}}\n\n{"id":2,"method":"echo"}\n`,
@@ -84,7 +84,7 @@ test('lines cut anywhere, even within a character, several at once, empty ones',
   ]);
 });
 
-test('garbage costs its connection, no other; each kind is named', async (t) => {
+test('an invalid request gets a specific error and closes only its own connection', async (t) => {
   const open = await serve(t, { echo });
   const other = await open();
   const cases: readonly (readonly [string, RegExp])[] = [
@@ -107,7 +107,7 @@ test('garbage costs its connection, no other; each kind is named', async (t) => 
   await until('an answer', () => other.lines.length === 1);
 });
 
-test('calls run side by side; ids in use, unknown methods and too many calls are refused', async (t) => {
+test('calls run concurrently, and duplicate IDs, unknown methods and excess calls are refused', async (t) => {
   const gate = Promise.withResolvers<void>();
   const client = await (await serve(t, { echo, wait: () => gate.promise }))();
   for (let id = 1; id <= 64; id++) client.send({ id, method: 'wait' });
@@ -167,7 +167,7 @@ test('the waiting calls of a closed connection leave the queue and never run', a
   assert.equal(ran.mock.callCount(), 0);
 });
 
-test('errors keep their code and what to try; what is thrown and no error is internal', async (t) => {
+test('an error keeps its code, and any other thrown value is reported as internal', async (t) => {
   const client = await (
     await serve(t, {
       refused: () => Promise.reject(new ApiFailure('refused', 'no', 'skein status')),
@@ -183,7 +183,7 @@ test('errors keep their code and what to try; what is thrown and no error is int
   );
 });
 
-test('a client that goes away aborts its calls; one that does not read is dropped', async (t) => {
+test('calls are aborted when their client disconnects or stops reading', async (t) => {
   let begun = 0;
   let aborted = 0;
   let send: (event: unknown) => void = () => undefined;
@@ -254,7 +254,7 @@ function memoryStream() {
   return { rig, stream };
 }
 
-test('after an upgrade the bytes are the stream’s, both ways, with what came early; its end is the client’s', async (t) => {
+test('an upgraded connection relays bytes both ways, early ones too, until the stream ends', async (t) => {
   const { rig, stream } = memoryStream();
   const client = await (
     await serve(t, {
@@ -276,7 +276,7 @@ test('after an upgrade the bytes are the stream’s, both ways, with what came e
   assert.ok(client.text().endsWith('COUNT 1 the last'));
 });
 
-test('a client that does not read holds its stream back; a stream that does not take, its client', async (t) => {
+test('an upgraded connection applies backpressure in both directions', async (t) => {
   const { rig, stream } = memoryStream();
   const client = await (
     await serve(t, {
@@ -332,7 +332,7 @@ test('a stream whose client has gone, or whose call failed, is closed', async (t
   await until('closed', () => gone.rig.closed);
 });
 
-test('a path too long for a socket is refused by name', async () => {
+test('a socket path that is too long is refused with its length and the limit', async () => {
   await assert.rejects(
     startApiServer(`/tmp/${'x'.repeat(120)}`, new Map(), env),
     /125 bytes, the limit is 107/,

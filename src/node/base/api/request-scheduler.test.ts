@@ -144,7 +144,7 @@ test('large answers wait for memory, while the oldest, small ones and those that
   await Promise.all([second, third]);
 });
 
-test('the wait for memory ends', async () => {
+test('a request that waits for memory times out', async () => {
   const { clock, open } = setUp(memory);
   await open(user('a')).pace(800);
   const waiting = open(user('a')).pace(20);

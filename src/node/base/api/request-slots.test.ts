@@ -30,7 +30,7 @@ function setUp(limits: Partial<typeof request_limits>) {
   return { env, errors, open, openAll, news };
 }
 
-test('requests beyond the limits wait, but not those of an administrator or beside idle ones', async () => {
+test("requests beyond the limits wait, except an administrator's, and idle ones do not count", async () => {
   const { env, openAll, news } = setUp({ requests_of_caller: 2, requests: 3 });
   const [a1, a2] = openAll('a1 a2 a3 b1 c1 r1 d1');
   assert.equal(await news(), 'a1 a2 b1 r1');
@@ -71,7 +71,7 @@ test('the queue is bounded, and the caller that fills it makes room for others',
   );
 });
 
-test('the wait for a slot ends', async () => {
+test('a request that waits for a slot times out after 30 s', async () => {
   const { env, errors, openAll, news } = setUp({ requests: 1 });
   const [a1] = openAll('a1 b1');
   await env.advance(29_999);

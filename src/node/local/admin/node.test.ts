@@ -66,7 +66,7 @@ const said = async (...hosts: ReturnType<typeof host>[]) =>
     .filter(([, , type]) => type === 'node')
     .map(([, , , name, text]) => `${name} ${text.split(';')[0]}`);
 
-test('the file of a detached disk is missed where it should be, and is no leftover', async () => {
+test('a detached disk is reported where it is missing, and its file is not called orphaned', async () => {
   assert.deepEqual(await said(host('n1', ['/srv/shared']), host('n2', ['/srv/stray']), host('witness', [])), [
     'n1 is missing the detached disk own: /srv/own',
     'n2 is missing the detached disk shared: /srv/shared',
@@ -74,7 +74,7 @@ test('the file of a detached disk is missed where it should be, and is no leftov
   ]);
 });
 
-test('a clock that is off, and versions that differ', async () => {
+test('a wrong clock and differing versions are reported', async () => {
   const hosts = [
     host('n1', ['/srv/own', '/srv/shared']),
     host('n2', ['/srv/shared'], 150),

@@ -75,7 +75,7 @@ function peerOf(from: Side, asked: number[], fail: (count: number) => Error | nu
 
 const code = (name: string) => Object.assign(new Error(name), { code: name });
 
-test('what differs is copied, and nothing else is sent', async (t) => {
+test('only the chunks that differ are sent', async (t) => {
   const [from, to] = [await side(t), await side(t)];
   await writeAt(from.disk, 5, 'first');
   await writeAt(from.disk, size * chunk_bytes - 4, 'last');
@@ -92,7 +92,7 @@ test('what differs is copied, and nothing else is sent', async (t) => {
   assert.ok(one!.equals(two!));
 });
 
-test('a host that does not answer for a while is asked again; what it refuses ends the copy', async (t) => {
+test('a copy retries if the source does not answer, and fails if the source refuses', async (t) => {
   const [from, to] = [await side(t), await side(t)];
   await writeAt(from.disk, 0, 'first');
   const flaky = peerOf(from, [], (count) => (count % 2 === 1 ? code('broken') : null));
@@ -108,7 +108,7 @@ test('a host that does not answer for a while is asked again; what it refuses en
   assert.deepEqual([...waits], ['the node that has the data, which does not answer']);
 });
 
-test('compressed, a range is sent shorter, or as it is where that gains nothing', async (t) => {
+test('compression shortens a range, and does not inflate random data', async (t) => {
   const [from, to] = [await side(t), await side(t)];
   await writeAt(from.disk, 5, 'first');
   await from.storage.write(from.disk, chunk_bytes, randomBytes(chunk_bytes));

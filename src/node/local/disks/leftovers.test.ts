@@ -107,7 +107,7 @@ async function rig() {
   return { env, files, removed, forgotten, trouble, current, state, start, endJob };
 }
 
-test('a step that was begun before the host was lost: its disk goes when the job has ended, and then its key', async () => {
+test('the disk of a step that a crash interrupted is removed when its job has ended', async () => {
   const { files, removed, start, endJob } = await rig();
   const first = await start();
   // The host dies while it creates the disk.
@@ -210,7 +210,7 @@ test('an unfinished export is removed, but not while another job may be writing 
   assert.deepEqual(removed, ['web1']);
 });
 
-test('never a disk that the configuration has, by uuid or by path; nor one of another generation', async () => {
+test('a disk is never removed if its UUID or path is configured, or its generation differs', async () => {
   const { files, removed, state, start, endJob } = await rig();
   const [known] = state.list('disks');
   assert.ok(known);
@@ -230,7 +230,7 @@ test('never a disk that the configuration has, by uuid or by path; nor one of an
   assert.deepEqual([removed, files.size], [[], 0]);
 });
 
-test('what cannot be removed is kept in mind; an act that outlives its job is waited for', async () => {
+test('a failed removal is retried, and is repeated after a step that outlives its job', async () => {
   const { env, files, removed, trouble, start, endJob } = await rig();
   const { journal, leftovers } = await start();
   const gate = Promise.withResolvers<{ ok: true; value: null }>();
@@ -253,7 +253,7 @@ test('what cannot be removed is kept in mind; an act that outlives its job is wa
   assert.equal(env.timers, 0);
 });
 
-test('of the disks of a guest that was migrated the copy of another node goes, by a state of now only', async () => {
+test('the disks of a migrated guest are removed only on a former owner with a current state', async () => {
   const { env, files, removed, trouble, current, state, start, endJob } = await rig();
   const [known] = state.list('disks');
   assert.ok(known);
@@ -306,7 +306,7 @@ test('of the disks of a guest that was migrated the copy of another node goes, b
   assert.deepEqual(removed, [known.uuid], 'what is to come here is not removed');
 });
 
-test('of disks that take the place of others, those go that the state does not have, new ones or former ones', async () => {
+test('after a job that replaces disks, only those that are not configured are removed', async () => {
   const { state, removed, start, endJob } = await rig();
   const [known] = state.list('disks');
   const disks = [specOf('new1'), specOf(known!.uuid, String(known!.logical_id[1]))];
@@ -325,7 +325,7 @@ test('of disks that take the place of others, those go that the state does not h
   assert.deepEqual(removed, ['new1']);
 });
 
-test('of a mirrored disk that goes, its gate knows nothing any more', async () => {
+test('the disk gate forgets a mirrored disk that is removed as a leftover', async () => {
   const { removed, forgotten, start, endJob } = await rig();
   const disk = specOf('new1');
   const undo = undoOf(disk, { args: { template: 'mirror', disk } });
@@ -337,7 +337,7 @@ test('of a mirrored disk that goes, its gate knows nothing any more', async () =
   assert.deepEqual([forgotten, removed], [['new1'], ['new1']]);
 });
 
-test('a detached disk stays, whatever a job would take back', async () => {
+test('the rollback of a job never removes a detached disk', async () => {
   const { state, removed, start, endJob } = await rig();
   const { serial_no: _serial, ctime: _born, mtime: _changed, ...known } = state.list('disks')[0]!;
   const disks = [{ ...known, uuid: 'other', logical_id: ['loop', '/other'] }];

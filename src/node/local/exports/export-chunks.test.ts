@@ -41,7 +41,7 @@ test('only the chunks with data are read from a sparse file, up to its last byte
   assert.ok(reads < 20, `${reads} chunks were read`);
 });
 
-test('a stream is the same after it was cut, lost its zeros and was joined', async () => {
+test('a stream that is cut into chunks and joined without its zero chunks is unchanged', async () => {
   for (const end of ['', 'y']) {
     const parts = [
       Buffer.alloc(chunk_bytes + 5),

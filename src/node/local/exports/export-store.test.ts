@@ -91,7 +91,7 @@ test('an export of the former release, which has no config.ini, is raw', async (
   assert.equal((await describe())!.disks[0]!.dump!.by_script, false);
 });
 
-test('an export is completed only with whole dumps, also twice, and names its OS only for a script', async (t) => {
+test('an export needs whole dumps, can be completed twice, and names an OS only for a script', async (t) => {
   const { top, uuid, world, backup, describe } = setUp(t);
   const { os, disks } = world.state.get('instances', uuid)!;
   for (const by_script of [false, true]) {

@@ -4,7 +4,7 @@ import type { HealthProblem } from '../../../drivers/health/types.ts';
 import { createTestEnv } from '../../../runtime/testing/env.ts';
 import { createHealthWatch } from './health-watch.ts';
 
-test('an ailment is told when it was found twice, in the same words, and until it is gone', async () => {
+test('a fault is reported after two checks, and keeps its first text until it is gone', async () => {
   const env = createTestEnv();
   let now: readonly HealthProblem[] = [];
   let looks = 0;

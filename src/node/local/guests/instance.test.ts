@@ -50,19 +50,19 @@ async function stopOn(uuids: readonly string[], more: { cleanup?: boolean; stuck
   return { ...(await stopInstance(world, { ...args, ...asked }, context)), stops };
 }
 
-test('one that runs is given its time', async () => {
+test('a running guest is stopped with the requested timeout', async () => {
   assert.deepEqual(await stopOn(['uuid-1']), { was_running: true, stops: [['web', 5_000]] });
 });
 
-test('of one that does not run any more, what it left is removed', async () => {
+test('a guest that no longer runs is stopped without a timeout, to remove its leftovers', async () => {
   assert.deepEqual(await stopOn([]), { was_running: false, stops: [['web', 0]] });
 });
 
-test('another one of that name is none of its business', async () => {
+test('a guest with the same name but another UUID is not stopped', async () => {
   assert.deepEqual(await stopOn(['uuid-2']), { was_running: false, stops: [] });
 });
 
-test('what it leaves is removed with it where that is wanted, and it says so', async () => {
+test('a stop cleans up on request, and reports whether the cleanup succeeded', async () => {
   const stops = [
     ['web', 5_000],
     ['web', -1],
@@ -73,7 +73,7 @@ test('what it leaves is removed with it where that is wanted, and it says so', a
   assert.deepEqual(await stopOn(['uuid-2'], { cleanup: true }), { was_running: false, stops: [] });
 });
 
-test('one with mirrored disks that ends just when it is started again is not started without its second copies', async () => {
+test('a repeated start of a mirrored guest may only reuse the running guest', async () => {
   const command = instanceAdd('web1', 'mirror');
   const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
   const disks = command.disks.map((disk) => ({ ...disk, mirror }));
@@ -112,7 +112,7 @@ test('one with mirrored disks that ends just when it is started again is not sta
   assert.deepEqual(started, [{ paused: false, here: true }]);
 });
 
-test('a system is installed where the guest has powered off, and is ended first; never under one that runs', async () => {
+test('an OS installation first stops a guest that has powered off, and refuses a running one', async () => {
   const state = stateWith(...three_nodes, instanceAdd('web1', 'file'));
   const { hypervisor } = state.list('instances')[0]!;
   const guest = { name: 'web1', uuid: 'instance-web1', state: 'shutdown' };

@@ -37,14 +37,14 @@ function compare(one: Hasher, two: Hasher, bytes_per_s = 0, maps = [all_data]) {
   return compareCopies(one, two, options).then((found) => ({ ...found, clock_ms }));
 }
 
-test('the same: nothing; at the rate that was asked for', async () => {
+test('equal replicas have no differences, and are compared at the requested rate', async () => {
   const image = Buffer.alloc(size_bytes, 7);
   const found = await compare(hasher(image), hasher(Buffer.from(image)), 1 << 20);
   assert.deepEqual([found.compared_bytes, found.differing, found.restless_bytes], [size_bytes, [], 0]);
   assert.equal(Math.round(found.clock_ms), Math.round(size_bytes / 1048.576));
 });
 
-test('bytes that differ, with their blocks: neighbours as one, the last, too', async () => {
+test('differences are reported as whole blocks, and adjacent blocks are merged', async () => {
   const [one, two] = [Buffer.alloc(size_bytes), Buffer.alloc(size_bytes)];
   for (const at of [0, 5 * block + 17, 6 * block, chunk_bytes - 1, chunk_bytes, size_bytes - 1]) two[at] = 1;
   const found = await compare(hasher(one), hasher(two));
@@ -57,7 +57,7 @@ test('bytes that differ, with their blocks: neighbours as one, the last, too', a
   assert.equal(found.differing_bytes, 6 * block);
 });
 
-test('what the guest writes meanwhile is no difference', async () => {
+test('a write of the guest during the comparison is not reported as a difference', async () => {
   const [one, two] = [Buffer.alloc(size_bytes), Buffer.alloc(size_bytes)];
   let written = 0;
   // Each write reaches the two replicas one after the other, and sometimes the comparison reads in between.

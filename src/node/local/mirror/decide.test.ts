@@ -35,9 +35,9 @@ const alone: MirrorView = {
 };
 
 describe('decideMirror', () => {
-  it('lets well alone', () => assert.equal(decideMirror(well), null));
+  it('a healthy mirror needs no action', () => assert.equal(decideMirror(well), null));
 
-  it('has a gate that can compare do so before anything is copied, and no longer once both count', () => {
+  it('checksum comparison is turned on before a resync, and off once both replicas are in sync', () => {
     const released = { ...gate, mode: 'release' } as const;
     assert.equal(decideMirror({ ...alone, gate: { ...released, compares: false } }), 'compare');
     assert.equal(decideMirror({ ...alone, gate: { ...released, compares: true } }), 'relay');
@@ -45,13 +45,13 @@ describe('decideMirror', () => {
     assert.equal(decideMirror({ ...well, gate: { ...gate, compares: false } }), null);
   });
 
-  it('tells the gate of each epoch, also one that forgot, and never of one that is over', () => {
+  it('the gate is told the current epoch, unless it already has a later one', () => {
     assert.equal(decideMirror({ ...well, gate: null }), 'lead');
     assert.equal(decideMirror({ ...well, gate: { ...gate, epoch: 2 } }), 'lead');
     assert.equal(decideMirror({ ...well, gate: { ...gate, epoch: 4, waiting_ms: 9_000 } }), null);
   });
 
-  it('what waits too long is asked of the log, in sync or on the way to it', () => {
+  it('a write that waits too long causes a proposal to continue without the secondary', () => {
     const waits = { ...gate, waiting_ms: mirror_patience_ms };
     assert.equal(decideMirror({ ...well, gate: waits }), 'alone');
     assert.equal(decideMirror({ ...well, gate: { ...waits, mode: 'hold' } }), 'alone');
@@ -59,20 +59,20 @@ describe('decideMirror', () => {
     assert.equal(decideMirror({ ...well, gate: { ...gate, waiting_ms: mirror_patience_ms - 1 } }), null);
   });
 
-  it('a copy that lacks nothing counts, though nobody has written to it yet', () => {
+  it('a complete replica is proposed as in sync even if the gate has no connection to it', () => {
     const idle = { ...alone, withdrawn: 3, job: 'in-sync', gate: { ...gate, connected: false } } as const;
     assert.equal(decideMirror(idle), 'in-sync');
     assert.equal(decideMirror({ ...idle, withdrawn: 2 }), 'release', 'not before the release is withdrawn');
     assert.equal(decideMirror({ ...idle, in_sync: true }), 'ask');
   });
 
-  it('does not count a replica until the writes that it may have lost were sent again', () => {
+  it('a replica is not in sync until the writes that it may have lost were sent again', () => {
     const copied = { ...alone, withdrawn: 3, job: 'in-sync' } as const;
     assert.equal(decideMirror({ ...copied, gate: { ...gate, unsynced: true } }), null);
     assert.equal(decideMirror({ ...copied, gate: { ...gate, unsynced: true, connected: false } }), 'ask');
   });
 
-  it('does not need the hypervisor, which may hang in a write, to let it go on; all else waits for its answer', () => {
+  it('a waiting write is released even if the hypervisor does not answer, but other steps wait', () => {
     const waits = { ...gate, waiting_ms: mirror_patience_ms };
     assert.equal(decideMirror({ ...well, job: 'unknown', gate: waits }), 'alone');
     const hold = { ...waits, mode: 'hold' } as const;
@@ -80,7 +80,7 @@ describe('decideMirror', () => {
     assert.equal(decideMirror({ ...alone, job: 'unknown', follows: false }), null);
   });
 
-  it('an own copy that has failed is told first; from then on the second one is waited for, and asked back', () => {
+  it('a failed primary replica is recorded first, and then its secondary is never given up', () => {
     const waits = { ...well, job: 'unknown', gate: { ...gate, waiting_ms: mirror_patience_ms } } as const;
     assert.equal(decideMirror({ ...waits, newly_failed: true }), 'failed');
     assert.equal(decideMirror({ ...waits, needs_second: true }), 'ask');
@@ -90,12 +90,12 @@ describe('decideMirror', () => {
     );
   });
 
-  it('asks once: what the log has granted is used, however long it took', () => {
+  it('the gate is released without another proposal once the secondary is recorded as out of sync', () => {
     const waits = { ...gate, waiting_ms: 9_000, mode: 'hold' } as const;
     assert.equal(decideMirror({ ...alone, gate: waits }), 'release');
   });
 
-  it('alone: releases, has the replica follow, withdraws, resumes, proposes', () => {
+  it('a resync goes through the steps release, ask, relay, resume and in-sync', () => {
     assert.equal(decideMirror({ ...alone, gate: { ...gate, mode: 'hold' } }), 'release');
     assert.equal(decideMirror({ ...alone, follows: false }), 'ask');
     assert.equal(decideMirror(alone), 'relay');
@@ -106,32 +106,32 @@ describe('decideMirror', () => {
     assert.equal(decideMirror({ ...back, job: 'copying', gate: { ...gate, connected: false } }), 'ask');
   });
 
-  it('waits for its turn, writing without its replica; what has begun goes on', () => {
+  it('a resync waits for its turn, but one that has begun continues', () => {
     const waits = { ...alone, may_copy: false };
     assert.equal(decideMirror(waits), null);
     assert.equal(decideMirror({ ...waits, withdrawn: 3, gate }), 'resume');
     assert.equal(decideMirror({ ...waits, withdrawn: 3, gate: { ...gate, mode: 'hold' } }), 'relay');
   });
 
-  it('of another second copy the hypervisor remembers nothing: all of it is copied', () => {
+  it('a new secondary replica gets a new mirror job, which copies the whole disk', () => {
     assert.equal(decideMirror({ ...alone, same_pair: false }), 'renew');
     assert.equal(decideMirror({ ...alone, same_pair: false, job: 'in-sync' }), 'renew');
     assert.equal(decideMirror({ ...alone, job: 'none' }), 'renew');
     assert.equal(decideMirror({ ...alone, withdrawn: 3, gate, same_pair: false, job: 'in-sync' }), null);
   });
 
-  it('without a second copy: released, and nobody is asked', () => {
+  it('without a secondary replica, the gate is released and no node is asked', () => {
     const one = { ...alone, has_second: false, same_pair: true };
     assert.equal(decideMirror(one), null);
     assert.equal(decideMirror({ ...one, gate: { ...gate, mode: 'hold' } }), 'release');
   });
 
-  it('a gate that was started anew is told again who follows, and goes on', () => {
+  it('after a restart of the gate, the secondary is asked again and relaying resumes', () => {
     assert.equal(decideMirror({ ...well, gate: { ...gate, mode: 'hold' }, follows: false }), 'ask');
     assert.equal(decideMirror({ ...well, gate: { ...gate, mode: 'hold' } }), 'relay');
   });
 
-  it('never releases what counts in both copies, nor under a withdrawn epoch; nor proposes a copy before', () => {
+  it('a release needs an out-of-sync secondary and no withdrawal, and in-sync needs a withdrawal', () => {
     const any = fc.record({
       epoch: fc.constant(3),
       in_sync: fc.boolean(),

@@ -33,12 +33,12 @@ function proven(...jobs: MirrorJob[]): Promise<boolean> {
   });
 }
 
-test('both copies are the same once nothing is left, unless the own one has answered an error', async () => {
+test('drained replicas count as identical unless the local one has returned an I/O error', async () => {
   assert.equal(await proven({ ...even, state: 'copying' }, even), false);
   assert.equal(await proven({ ...even, own_failed: true }), true);
 });
 
-test('a write that is on one copy only keeps the guest from being given away', async () => {
+test('the proof fails if a write has not reached the secondary replica', async () => {
   for (const state of ['copying', 'stopped', 'none'] as const)
     await assert.rejects(proven({ ...even, state }), /have not reached its secondary replicas/);
 });

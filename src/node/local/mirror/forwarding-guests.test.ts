@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { forwardingGuests } from './forwarding-guests.ts';
 
-test('it names the guests that forward flushes or do not answer, but no stopped, older or unmirrored one', async () => {
+test('guests that forward flushes or hang are listed, but no stopped, older or unmirrored one', async () => {
   const jobs = { web: [{}, { forwards_flushes: true }], off: [], old: [{}] };
   const usual = { owner: { node: 'n1' }, hypervisor: 'kvm', disk_template: 'mirror' };
   const instances = [

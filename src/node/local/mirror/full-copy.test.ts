@@ -88,7 +88,7 @@ function fullSecond() {
   return { env, state, world, loop };
 }
 
-test('each attempt is made after twice the time; it is told why, until there is room', async () => {
+test('a resync to a full secondary reports the cause, backs off, and ends once there is space', async () => {
   const { env, state, world, loop } = fullSecond();
   const in_sync = () => state.get('disks', disk)?.mirror?.in_sync;
   await env.advance(5_000);
@@ -118,7 +118,7 @@ test('each attempt is made after twice the time; it is told why, until there is 
   loop.stop();
 });
 
-test('a host that refuses for ten minutes, since it cannot write, is said to keep failing', async () => {
+test('a secondary that cannot write for ten minutes is reported as failing repeatedly', async () => {
   const { env, world, loop } = fullSecond();
   world.refusal = 'no answer';
   await env.advance(30_000);
@@ -133,7 +133,7 @@ test('a host that refuses for ten minutes, since it cannot write, is said to kee
   loop.stop();
 });
 
-test('only an error that the copy’s host has answered is a problem of the copy', () => {
+test('only an error that the secondary has returned counts as a write problem', () => {
   assert.equal(writeProblem('replica: the export answered error 28'), 'no space left on device');
   assert.equal(writeProblem('replica: the export answered error 77'), 'error 77');
   assert.equal(writeProblem('the peer hung up'), '');
@@ -159,7 +159,7 @@ test('a replica keeps failing although it gets back in sync between its failures
   loop.stop();
 });
 
-test('a host that does not answer for ten minutes is said to keep failing', async () => {
+test('a secondary that does not answer for ten minutes is reported as failing repeatedly', async () => {
   const { env, world, loop } = fullSecond();
   world.refusal = 'no answer';
   await env.advance(590_000);

@@ -60,15 +60,15 @@ async function removedBy(whileForgetting: Command | null): Promise<readonly stri
   return acts;
 }
 
-test('one that the log calls of no use is removed, and the log is told', async () => {
+test('a stale replica is removed, and the removal is recorded in the Raft log', async () => {
   assert.deepEqual(await removedBy(null), ['forget', 'remove', 'mirror-copy-gone']);
 });
 
-test('the log was told already: what is there now may be a new one', async () => {
+test('a replica is not removed if its removal is already recorded, because it may be a new one', async () => {
   assert.deepEqual(await removedBy(gone), ['forget']);
 });
 
-test('a disk that the guest is yet to get is let be: whoever plugs it sees to the gate', async () => {
+test('the gate is not told of a disk until the guest has that disk', async () => {
   const command = instanceAdd('web1', 'mirror', { disks: [disk, 'disk-new'] });
   const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
   const [first] = command.disks;
@@ -121,7 +121,7 @@ test('a disk that the guest is yet to get is let be: whoever plugs it sees to th
   assert.deepEqual([...led], [disk, 'disk-new']);
 });
 
-test('a hypervisor that copies nothing says so, since jobs would wait for it', async () => {
+test('a hypervisor that cannot mirror disks is reported as a problem of the resync', async () => {
   const command = instanceAdd('web1', 'mirror');
   const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
   const disks = command.disks.map((each) => ({ ...each, mirror }));

@@ -42,23 +42,23 @@ const later = (delay_ms: number, fn: () => void): (() => void) => {
 const isEven = async (world: ActionWorld, arrives: boolean): Promise<boolean | undefined> =>
   (await prepareMirrors(world, 'instance-web1', () => undefined, arrives)).get(disk)?.even;
 
-test('a guest that was sent here takes both copies for the same, once', async () => {
+test('the replicas of a migrated guest count as identical, but only on the first call', async () => {
   const world = hostWith(in_sync);
   assert.equal(await isEven(world, true), true);
   // On a repeated call, it is unknown whether the guest has already run and written.
   assert.equal(await isEven(world, true), false);
 });
 
-test('one that is started does not, though both copies count', async () => {
+test('the replicas of a guest that is started do not count as identical, even if in sync', async () => {
   assert.equal(await isEven(hostWith(in_sync), false), false);
 });
 
-test('nor does one that was sent before the cluster was recovered', async () => {
+test('the replicas of a guest migrated before a cluster recovery do not count as identical', async () => {
   const recover: Command = { type: 'cluster-recover', time: now, generation: 1, node: 'node-1', words: [] };
   assert.equal(await isEven(hostWith(in_sync, recover), true), false);
 });
 
-test('both copies that a clean stop left the same are taken for that once, too', async () => {
+test('after a clean stop, the replicas count as identical, but only on the first call', async () => {
   const even: Command = { ...of_disk, type: 'mirror-even', disks: [{ uuid: disk, if_epoch: 1 }] };
   const world = hostWith(in_sync, even);
   assert.equal(await isEven(world, false), true);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createStallWatch } from './stalls.ts';
 
-test('a copy is stalled after a minute without progress, until it advances or begins anew', () => {
+test('a copy is stalled after a minute without progress, until it advances or restarts', () => {
   let now_s = 0;
   const mark = createStallWatch(() => now_s * 1000);
   const stalled = (at_s: number, left_bytes: number) => {

@@ -12,19 +12,19 @@ const one = (instance: string, more: Partial<OutOfSyncInstance> = {}): OutOfSync
 });
 const turns = (...behind: readonly OutOfSyncInstance[]) => [...whoseTurn(behind)].sort().join('');
 
-test('two at a time, higher priority first', () => {
+test('two resyncs run at a time, the highest priority first', () => {
   assert.equal(turns(), '');
   assert.equal(turns(one('c'), one('b'), one('a')), 'ab');
   assert.equal(turns(one('a'), one('b'), one('c', { priority: 5 })), 'ac');
 });
 
-test('what has begun goes on', () => {
+test('a resync that has begun is not displaced by one of higher priority', () => {
   assert.equal(turns(one('a', { priority: 9 }), one('b'), one('c', { begun: true })), 'ac');
   const begun = ['a', 'b', 'c'].map((name) => one(name, { begun: true }));
   assert.equal(turns(...begun, one('d', { priority: 9 })), 'abc');
 });
 
-test('what is quickly done waits for nobody; what is not known is long', () => {
+test('a small resync does not wait for its turn, but one of unknown size does', () => {
   assert.equal(turns(one('a'), one('b'), one('c', { left_bytes: 1000 })), 'abc');
   assert.equal(turns(one('a'), one('b'), one('c', { left_bytes: null })), 'ab');
 });

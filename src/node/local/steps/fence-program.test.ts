@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { createTestEnv } from '../../../runtime/testing/env.ts';
 import { fenceProgram } from './fence-program.ts';
 
-test('a program waits until the log is read, not for ever, and begins only if its step is open then', async () => {
+test('a program waits a limited time for a lease, and starts only if its step is still open', async () => {
   const env = createTestEnv();
   const adopted: number[] = [];
   let refusal: string | null = 'behind';

@@ -88,7 +88,7 @@ test('a step fills a shared disk only under the lease that its keeper knows, wha
     assert.ok(bytes.equals(await readFile(String(spec.logical_id[1]))), step.name);
   }
 
-  await t.test('the same holds for an image that qemu-img writes', { skip }, async () => {
+  await t.test('qemu-img also writes an image to a shared disk only under the lease', { skip }, async () => {
     const [raw, image] = [`${harness.dir}/raw`, `${harness.dir}/image.qcow2`];
     const bytes = randomBytes(spec.size << 20);
     await writeFile(raw, bytes);

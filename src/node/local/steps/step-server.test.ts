@@ -151,7 +151,7 @@ async function begun(rig: Rig): Promise<void> {
   while (!rig.acts.includes('begins')) await settled();
 }
 
-test('nothing is done for a call that came too late, was meant for another, or has no lease', async (t) => {
+test('a call is refused if it has an old term, matches no open step here, or lacks a lease', async (t) => {
   const rig = await createRig(t);
   const cases: readonly (readonly [string, StepCall, () => void])[] = [
     [
@@ -191,7 +191,7 @@ test('nothing is done for a call that came too late, was meant for another, or h
   assert.deepEqual(rig.acts, []);
 });
 
-test('a second leader joins the act that the first began, and sees its progress', async (t) => {
+test('a new leader that repeats a call joins the running step, which runs only once', async (t) => {
   const rig = await createRig(t);
   const first = rig.server.serve(create, quiet);
   await begun(rig);
@@ -203,7 +203,7 @@ test('a second leader joins the act that the first began, and sees its progress'
   assert.deepEqual(rig.acts, ['begins', 'ended']);
 });
 
-test('an undo ends what its op still does here, and acts only after that', async (t) => {
+test('an undo first aborts the running steps of its opcode, and waits for them to end', async (t) => {
   const rig = await createRig(t);
   const forward = assert.rejects(rig.server.serve(create, quiet), {
     code: 'failed',
@@ -221,7 +221,7 @@ test('an undo ends what its op still does here, and acts only after that', async
   await assert.rejects(rig.server.serve(create, quiet), { code: 'refused' }, 'late: finds nothing to do');
 });
 
-test('an undo does not go on beside an act that does not end', async (t) => {
+test('an undo is refused while a step of its opcode does not end', async (t) => {
   const rig = await createRig(t);
   rig.stubborn = true;
   const forward = rig.server.serve(create, quiet);
@@ -237,7 +237,7 @@ test('an undo does not go on beside an act that does not end', async (t) => {
   await forward;
 });
 
-test('when the log says that the step is over, its program ends; a caller that goes away ends nothing', async (t) => {
+test('the program of a step is killed when the Raft log says that the step has ended', async (t) => {
   const rig = await createRig(t);
   const served = rig.server.serve(create, quiet);
   await begun(rig);
@@ -251,7 +251,7 @@ test('when the log says that the step is over, its program ends; a caller that g
   await failed;
 });
 
-test('the lease gone: programs that write are ended; leaving: everything is, and nothing begins', async (t) => {
+test('a lost lease kills a program that writes, and a closed server refuses new calls', async (t) => {
   const rig = await createRig(t);
   const served = assert.rejects(rig.server.serve(create, quiet), /this node lost its lease: killed/);
   await begun(rig);

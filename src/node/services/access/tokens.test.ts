@@ -71,7 +71,7 @@ async function start(t: TestContext) {
   return { env, state, link, send, grant };
 }
 
-test('a token is refused when it is wrong, revoked or expired, or the node cannot know', async (t) => {
+test('a token is refused if it is wrong, revoked or expired, or cannot be checked', async (t) => {
   const { env, link, send, grant } = await start(t);
   const [a, b] = [grant('a', '*:read'), grant('b', '*:read')];
   for (const wrong of [`${a.text}0`, a.text.replace('_a_', '_b_'), 'x'])
@@ -90,7 +90,7 @@ test('a token is refused when it is wrong, revoked or expired, or the node canno
   assert.equal(await b.status('GET /version'), 401);
 });
 
-test('a query as a job needs the right to read, besides that to submit it', () => {
+test('a query that is submitted as a job needs both cluster:read and cluster:modify', () => {
   for (const OP_ID of ['OP_QUERY', 'OP_CLUSTER_QUERY', 'OP_CLUSTER_CONFIG_QUERY', 'OP_OS_DIAGNOSE']) {
     const submit = (...rights: string[]) =>
       permitOp({ token: { name: 'a', rights } as never, state: stateWith(init) }, { OP_ID });
@@ -100,7 +100,7 @@ test('a query as a job needs the right to read, besides that to submit it', () =
   }
 });
 
-test('a token for instances has no host read a file or fetch a URL as an image', () => {
+test('a token needs cluster:modify to set the OS parameter os-image', () => {
   const state = stateWith(init, instanceAdd('web'));
   const osparams = { 'os-image': '/etc/shadow' };
   const one = (op: string) => ({ OP_ID: `OP_INSTANCE_${op}`, instance_name: 'web', osparams });
@@ -154,7 +154,7 @@ test('a token clones only what it may export, and sees only the snapshots of its
   assert.deepEqual((answer as { data: unknown }).data, [[[0, 'web.shop']]]);
 });
 
-test('metrics are a text, of what the token may read', async (t) => {
+test('metrics are plain text, and include only what the token may read', async (t) => {
   const { send, grant } = await start(t);
   const answer = await send(grant('shop', 'node:read', 'instance:read:*.shop').text, 'GET /skein/v1/metrics');
   assert.match(answer.headers.get('content-type') ?? '', /^text\/plain/);
@@ -202,7 +202,7 @@ test('no resource serves a token whose rights are about something else', async (
   ]);
 });
 
-test("nothing leads from one's own instance to another's, or to the host", async (t) => {
+test('a token for some instances cannot reach other instances or the host', async (t) => {
   const { state, grant } = await start(t);
   const shop = grant(
     'shop',
@@ -273,7 +273,7 @@ test('opcodes that are submitted directly need the same rights, and internal one
   assert.equal(await shop.status('GET /skein/v1/instances/db/why'), 403);
 });
 
-test('lists, queries and jobs have only what is its own', async (t) => {
+test('a token sees only its own instances and jobs in lists and queries', async (t) => {
   const { grant } = await start(t);
   const [shop, bank] = [grant('shop', 'instance:*:*.shop'), grant('bank', 'instance:*:*.bank')];
   assert.deepEqual(await shop.json('GET /2/instances'), [{ id: 'web.shop', uri: '/2/instances/web.shop' }]);
@@ -293,7 +293,7 @@ test('lists, queries and jobs have only what is its own', async (t) => {
   assert.deepEqual(await grant('shop', 'node:read').json('GET /2/jobs'), []);
 });
 
-test('a right that means nothing makes no token, nor does a name that is taken', () => {
+test('a token with an invalid right or an existing name is refused', () => {
   const state = stateWith(init);
   const token = { name: 'a', uuid: 'u', secret_hash: '0'.repeat(64), expires: null };
   const add = (right: string): Command => ({

@@ -232,10 +232,10 @@ async function check(ask: Ask, verdicts: Verdicts): Promise<void> {
       assert.equal(`${label}: ${await allowedTokens(ask, label)}`, `${label}: ${allowed}`);
 }
 
-test('who may call each method', () => check(callMethod, methods));
-test('who may read each query resource', () => check(readRows, resources));
-test('who may submit each public opcode', () => check(submitOp, public_ops));
-test("who may submit each internal opcode, if one of Ganeti's routes makes it", () =>
+test('each method is allowed for exactly the expected tokens', () => check(callMethod, methods));
+test('each query resource is readable by exactly the expected tokens', () => check(readRows, resources));
+test('each public opcode is allowed for exactly the expected tokens', () => check(submitOp, public_ops));
+test("each internal opcode of Ganeti's routes is allowed for exactly the expected tokens", () =>
   check(submitOp, internal_ops));
 
 test('POST /skein/v1/jobs accepts the public opcodes and refuses the internal ones', () => {

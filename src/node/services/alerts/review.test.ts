@@ -62,7 +62,7 @@ for (const [title, looks, expected] of [
   ['a lasting problem is raised and resolved once', 'wwww...', '.+...-.'],
   ['a short recovery resolves nothing', 'c.c.c..', '+.....-'],
   ['only a change for the worse is sent again', 'wwcwwcff', '.++...+.'],
-  ['a problem that cannot be seen stays', 'c???..', '+....-'],
+  ['an alert stays while its problem cannot be checked', 'c???..', '+....-'],
   ['a new leader waits before it resolves', 'c.L.', '+..-'],
   [
     'a flapping problem is resolved later each time',

@@ -166,11 +166,11 @@ async function costs(others: number, apart: boolean): Promise<ReadonlyMap<string
   return found;
 }
 
-test('nothing reads the instances of another group', async () => {
+test('no operation reads the instances of another node group', async () => {
   assert.deepEqual(await growth((others) => costs(others, true)), {});
 });
 
-test('in their own group only the first question to placement reads them', async () => {
+test('of all operations, only an instance creation reads the other instances of its group', async () => {
   // The N+1 check reads two rows per instance: the instance and its disk.
   assert.deepEqual(await growth((others) => costs(others, false)), { OP_INSTANCE_CREATE: 2 });
 });
@@ -234,11 +234,11 @@ async function looks(others: number): Promise<ReadonlyMap<string, number>> {
   return found;
 }
 
-test('a look of HA reads no instance, disk or job of nodes where nothing has happened', async () => {
+test('an HA pass reads no instance, disk or job of nodes where nothing has happened', async () => {
   assert.deepEqual(await growth(looks), {});
 });
 
-test('room for a request and for an ended job is made without reading those that stay', async () => {
+test('the oldest request and the oldest ended job are evicted without reading the others', async () => {
   const state = stateWith(init, submit('a', limits.finished_jobs / 2), submit('b', limits.finished_jobs / 2));
   for (const { id } of state.list('jobs')) accept(state, { type: 'job-cancel', time: 1, job: id });
   const old = Array.from({ length: limits.requests - 2 }, (_, at) => ({

@@ -109,7 +109,7 @@ for (const [kind, line, scene] of cases)
     assert.equal(verdict?.line.join(' ').slice(0, line.length), line);
   });
 
-test('only a notice of cluster verify may wait a minute for its alert, and a node that returns', () => {
+test('only node-returning sets its own type in cluster verify and waits over 45 s for its alert', () => {
   const slow = [...kinds].filter(
     ([, { alert_after_s, verify_as }]) => alert_after_s > 45 && verify_as !== undefined,
   );

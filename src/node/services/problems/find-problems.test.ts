@@ -70,7 +70,7 @@ const stranded = { time: now_s, nodes: [{ node_name: 'n2', reasons: ['db needs m
 const cases: readonly (readonly [string, Scene, ...string[]])[] = [
   ['a healthy cluster', withWeb({})],
   [
-    'a mass failure that takes a voter',
+    'a mass failure that includes a voter',
     { reports: { n3: silent }, facts: { held: 'too many' } },
     'failover-held cluster critical 0',
     'redundancy-lost cluster warning 0',
@@ -250,7 +250,7 @@ const cases: readonly (readonly [string, Scene, ...string[]])[] = [
     'pool-nearly-full cluster critical 45',
   ],
   [
-    'a volume group that its thin pool takes',
+    'a volume group that its thin pool fills',
     {
       reports: {
         n2: aReport({
@@ -264,7 +264,7 @@ const cases: readonly (readonly [string, Scene, ...string[]])[] = [
     },
   ],
   [
-    'what a node says of its storage',
+    'storage problems that a node reports',
     { reports: { n2: aReport({ storage_problems: ['pool is at least 80 % full', '/srv hangs'] }) } },
     'storage-failing n2 critical 45',
     'pool-nearly-full n2 warning 45',
@@ -275,7 +275,7 @@ const cases: readonly (readonly [string, Scene, ...string[]])[] = [
     'certificate-expiring n2 warning 15',
   ],
   [
-    'a certificate with 29 days',
+    'a certificate that expires in 29 days',
     certificate({ state: 'current', ends: inDays(29) }),
     'certificate-expiring n2 warning 15',
   ],
@@ -287,7 +287,7 @@ const cases: readonly (readonly [string, Scene, ...string[]])[] = [
 ];
 
 for (const [title, scene, ...expected] of cases)
-  test(`problems of ${title}`, () => {
+  test(`the expected problems are found for ${title}`, () => {
     const found = findProblems(factsOf(scene)).map(({ kind, subject, severity, alert_after_s }) =>
       [kind, subject.type === 'cluster' ? 'cluster' : subject.name, severity, alert_after_s].join(' '),
     );

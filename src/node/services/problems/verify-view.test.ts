@@ -146,7 +146,7 @@ test('degraded nodes are reported, and so is the fact that too many of them are 
   );
 });
 
-test('a file that is left over on shared storage is named once, one of a host for each host', () => {
+test('an orphaned file is reported once on shared storage, and for each host on local storage', () => {
   const state = stateWith(...three_nodes);
   const { file_storage_dir, shared_file_storage_dir } = state.list('cluster')[0]!;
   const report = { orphan_files: [`${file_storage_dir}/own`, `${shared_file_storage_dir}/common`] };
@@ -157,7 +157,7 @@ test('a file that is left over on shared storage is named once, one of a host fo
   );
 });
 
-test('a wrong clock, another version, another state and guests that do not belong there are named', () => {
+test('a wrong clock, a differing version or state, and misplaced or orphaned guests are reported', () => {
   const state = stateWith(...three_nodes, instanceAdd('web1'), up);
   const web1 = { name: 'web1', uuid: 'instance-web1', epoch: 1, state: 'running' };
   const found = (second: Partial<NodeVerifyReport>) => {

@@ -46,7 +46,7 @@ const two_nodes = [tokenAdd('t'), nodeJoin(2, 't')];
 const cells = (world: QueryWorld, what: QueryKind, name: string, fields: readonly string[]) =>
   prepareQuery(what, fields, null, [name]).run(world).data[0];
 
-test('statuses: what is configured against what the node says, and how old that is', () => {
+test('the status of an instance follows from its admin state and the report of its node', () => {
   const instanceOf = (
     admin_state: Instance['admin_state'],
     admin_state_source: Instance['admin_state_source'] = 'admin',
@@ -93,7 +93,7 @@ test('a guest that was failed over and did not start is down, and its former nod
   assert.deepEqual(shown([guest('instance-web')]), ['running', 'lost,repaired']);
 });
 
-test('roles of nodes', () => {
+test('a node has the role letter M, C, R, D or O, as in Ganeti', () => {
   const world = { leader: 1, voters: [1, 2] };
   const role = (change: Partial<Node>) => nodeRole({ ...node, ...change }, world);
   assert.deepEqual(
@@ -108,7 +108,7 @@ test('roles of nodes', () => {
   );
 });
 
-test('cells say why there is no value: unknown field, no data, nothing there, node offline', () => {
+test('a cell without a value has the status unknown field, no data, unavailable or offline', () => {
   const fields = ['name', 'oper_ram', 'oper_state', 'disk.size/0', 'disk.size/7', 'colour'];
   const add = [instanceAdd('web', 'sharedfile')];
   const web = (live: Readonly<Record<string, LiveNode>>, more: readonly Command[] = []) =>
@@ -154,7 +154,7 @@ test('cells say why there is no value: unknown field, no data, nothing there, no
   );
 });
 
-test('what a node reports: memory that is neither free nor a guest’s is its own', () => {
+test('the live fields of a node come from its report, and mnode excludes free and guest memory', () => {
   const world = worldOf([], { 'node-1': reportOf([guest('i1'), guest('i2')]) });
   assert.deepEqual(
     cells(world, 'node', 'node1', ['mtotal', 'mfree', 'mnode', 'dfree', 'ctotal', 'bootid', 'sptotal']),
@@ -170,7 +170,7 @@ test('what a node reports: memory that is neither free nor a guest’s is its ow
   );
 });
 
-test('by name, uuid, first parts of a name or glob; what does not exist is named', () => {
+test('objects are selected by name, UUID, short name or glob, and unknown names are reported', () => {
   const hosts = ['web2.a.org', 'web10.a.org', 'web.b.org', 'web.c.org', 'db.b.org'];
   const world = worldOf([...two_nodes, ...hosts.map((name) => instanceAdd(name))]);
   const names = (...wanted: string[]) =>
@@ -186,7 +186,7 @@ test('by name, uuid, first parts of a name or glob; what does not exist is named
   assert.throws(() => names('web', 'db', 'nobody'), new UnknownNames('instance', ['web', 'nobody']));
 });
 
-test('a query needs live data only for fields that are, in its filter, too', () => {
+test('a query needs live data only if its fields or its filter include a live field', () => {
   const live = (...given: Parameters<typeof prepareQuery>) => prepareQuery(...given).live;
   assert.equal(live('instance', ['name', 'pnode', 'admin_state'], ['==', 'os', 'noop']), false);
   assert.equal(live('instance', ['name', 'status'], null), true);
@@ -238,7 +238,7 @@ test('every field of every kind answers, with a status that fits its value', () 
   assert.deepEqual(cells(world, 'instance', 'db', ['status']), [[0, 'ERROR_wrongnode']]);
 });
 
-test('cluster and groups say the whole policy that is in force, groups also what is their own', () => {
+test('the cluster and its groups show the effective ipolicy, and groups also their overrides', () => {
   const world = worldOf([
     { type: 'cluster-set', time: 1, changes: { ipolicy: { 'vcpu-ratio': 2, 'spindle-ratio': 8 } } },
     { type: 'group-set', time: 1, uuid: 'group-1', changes: { ipolicy: { 'vcpu-ratio': 3 } } },
@@ -267,7 +267,7 @@ test('one job is looked up, without going through all that are kept', () => {
   for (const name of ['3', 'x', '02']) assert.throws(() => cells(world, 'job', name, ['id']), UnknownNames);
 });
 
-test('a client of Ganeti’s reads drbd back where it said drbd, and filters by that', () => {
+test('a Ganeti client sees the disk template mirror as drbd, and can filter by that name', () => {
   const command = instanceAdd('web1', 'mirror');
   const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
   const enabled = { type: 'cluster-set', time: 1, changes: { enabled_disk_templates: ['mirror'] } } as const;
@@ -279,7 +279,7 @@ test('a client of Ganeti’s reads drbd back where it said drbd, and filters by 
   assert.deepEqual(found('mirror', false), [[[0, 'mirror']]]);
 });
 
-test('OS definitions: what the nodes have in common, and what each says', () => {
+test('an OS query shows what all nodes have in common, and the status on each node', () => {
   const world = worldOf(two_nodes, { 'node-1': reportOf([]), 'node-2': reportOf([]) });
   const parameters = ['size', 'pin'].map((name) => ({ name, description: 'of it' }));
   const noop = {

@@ -88,7 +88,7 @@ async function start(t: TestContext, more: Readonly<Record<string, ApiHandler>> 
   return { env, submitted, ask, port: server.port };
 }
 
-test('who may: nobody, readers, writers', async (t) => {
+test('anonymous clients, readers and writers each get only the access that they are allowed', async (t) => {
   const { ask } = await start(t);
   const status = async (path: string, asked: Asked) => (await ask(path, asked)).status;
   assert.equal(await status('/version', { user: null }), 200);
@@ -107,7 +107,7 @@ test('who may: nobody, readers, writers', async (t) => {
   });
 });
 
-test('whatever changes something needs the right to write, and nobody makes a job without a name', () => {
+test('every route that changes something needs write access, and none submits a job anonymously', () => {
   for (const { method, path, access, opcodes } of resources) {
     const only_asks = method === 'GET' || path === '/2/query/{name}';
     assert.ok(
@@ -117,7 +117,7 @@ test('whatever changes something needs the right to write, and nobody makes a jo
   }
 });
 
-test('with authentication required nobody is served without a name', async (t) => {
+test('anonymous requests are refused if authentication is required', async (t) => {
   const { ask } = await start(t, {}, true);
   assert.equal((await ask('/version', { user: null })).status, 401);
   assert.equal((await ask('/version', { user: 'n' })).status, 200);
@@ -142,7 +142,7 @@ test('a body is read however it was saved, or refused with the cause', async (t)
   assert.deepEqual(submitted, []);
 });
 
-test('what is wrong with a request is said in the status, and nothing happens', async (t) => {
+test('an invalid request gets a matching error status, and submits no job', async (t) => {
   const { ask, submitted } = await start(t);
   const create = { method: 'POST' } as const;
   const cases: readonly (readonly [number, string, Asked, RegExp])[] = [
@@ -190,7 +190,7 @@ test('a request with more headers than any client has is refused', async (t) => 
   await assert.rejects(ask('/version', { headers: headers(101) }), /: 431 /);
 });
 
-test('what nobody foresaw is told to the log, not to the client', async (t) => {
+test('an unexpected error is logged, and its text is not sent to the client', async (t) => {
   const { ask, env } = await start(t, { submit: () => Promise.reject(new Error('no /var/lib/skein/x')) });
   const { status, body } = await ask('/2/tags?tag=a', { method: 'PUT' });
   assert.deepEqual([status, /var/.test(JSON.stringify(body))], [500, false]);
@@ -212,7 +212,7 @@ test('one client cannot take all connections', async (t) => {
   await assert.rejects(ask('/version'));
 });
 
-test('those who wait take no place from those who ask', async (t) => {
+test('clients that wait for a job do not block other requests', async (t) => {
   const waiting = 200;
   let watched = 0;
   const { ask, env } = await start(t, {
@@ -244,7 +244,7 @@ test('those who wait take no place from those who ask', async (t) => {
   assert.deepEqual(new Set(await Promise.all(answers)), new Set([200]));
 });
 
-test('opcodes from address, query and body, by their names of now', async (t) => {
+test('opcodes are built from the path, query and body, with old parameter names translated', async (t) => {
   const { ask, submitted } = await start(t);
   const cases: readonly (readonly [string, string, unknown, readonly Record<string, unknown>[]])[] = [
     [
@@ -321,7 +321,7 @@ test('opcodes from address, query and body, by their names of now', async (t) =>
   }
 });
 
-test('what an opcode says of its job goes to the job, with the reason', async (t) => {
+test('the dependencies, priority and reason of a request are set on the job, not the opcode', async (t) => {
   const { ask, submitted } = await start(t);
   const body = { depends: [[-1, ['success']]], priority: -10, target_node: 'n' };
   await ask('/2/instances/a/migrate?reason=why', { method: 'PUT', body });
@@ -350,12 +350,12 @@ test('a request repeated under its key is the same submission, any other is not'
   assert.equal(new Set(ids).size, 5);
 });
 
-test('there is every opcode that a resource makes a job of', () => {
+test('every opcode that a resource submits exists', () => {
   for (const opcode of resources.flatMap((resource) => resource.opcodes))
     assert.ok(opcodes.has(opcode), opcode);
 });
 
-test('a short name stands for the whole one if it is the only such', async (t) => {
+test('a short name is accepted only if it is unambiguous', async (t) => {
   let names: readonly string[] = [];
   const { ask } = await start(t, {
     query2: async () => {
@@ -374,7 +374,7 @@ test('a short name stands for the whole one if it is the only such', async (t) =
   }
 });
 
-test('rules of the queue are changed at once', async (t) => {
+test('job filters are changed directly, without a job', async (t) => {
   const asked: unknown[] = [];
   const { ask } = await start(t, {
     'filter.set': async (params) => {
@@ -396,7 +396,7 @@ test('rules of the queue are changed at once', async (t) => {
   assert.equal(asked.length, 3);
 });
 
-test('troubles of the cluster have the status that clients know', async (t) => {
+test('each error code of the cluster maps to its HTTP status', async (t) => {
   for (const [code, status] of [
     ['invalid', 400],
     ['no-quorum', 502],
@@ -522,7 +522,7 @@ test('a body with very many objects or keys is refused before it is parsed', asy
   assert.equal((await ask('/2/query/node', { method: 'PUT', body: wide })).status, 413);
 });
 
-test('events are told as they come, from where the client was', async (t) => {
+test('events are streamed as they happen, and resume from Last-Event-ID', async (t) => {
   const asked: unknown[] = [];
   const { ask, port } = await start(t, {
     events: async (params, { event, signal }) => {
@@ -553,7 +553,7 @@ test('events are told as they come, from where the client was', async (t) => {
   assert.deepEqual(asked, [{ since: 6 }, 'gone']);
 });
 
-test('waiting for a job: at once what is new, and after ten seconds what there is', async (t) => {
+test('a wait for a job returns a change at once, or the unchanged state after ten seconds', async (t) => {
   let show: (event: unknown) => void = () => undefined;
   let status = 'queued';
   const { ask, env } = await start(t, {

@@ -56,7 +56,7 @@ test('version 1 is rebuilt completely, with paused schedules, wherever it is int
   }
 });
 
-test('namesakes are kept, and inherit nothing', () => {
+test('an existing object with the same name is kept, and gets no grants from the backup', () => {
   const state = newCluster(
     bob,
     { type: 'cluster-set', time, changes: { audit_days: 7 } },

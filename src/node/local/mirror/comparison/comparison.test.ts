@@ -49,7 +49,7 @@ test('wrong clocks neither prevent comparisons nor repeat them', () => {
   assert.deepEqual([isDue(31), isDue(-999), isDue(1, 31)], [true, true, true]);
 });
 
-test('a node has one turn, which lapses', () => {
+test('a node compares one disk at a time, and a claim that is not renewed expires', () => {
   const turn = new Turn();
   const claims = [
     ['a', 0],

@@ -135,7 +135,7 @@ test('backups count only if they cover every guest, succeed and leave the cluste
   ]);
 });
 
-test('what could not be checked is not done', () => {
+test('a check whose facts are missing is reported as unknown, and not as passed', () => {
   assertCases([
     [
       'hosts kvm? clocks? storage? cpus? ports? capacity? protection? backup-location? health',

@@ -28,7 +28,7 @@ const without_openssl = await needsPrograms('openssl');
 const findingsOf = (report, wall_s) =>
   verified(stateWith(init), { answers: { 'node-1': report }, wall_s, codes: ['ECLUSTERCERT'] });
 
-test('a certificate is good for each name of the node, however long, and by the authority', {
+test('a node certificate is signed by the CA and valid for all names of the node, even long ones', {
   skip: without_openssl,
 }, async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
@@ -76,7 +76,7 @@ function world() {
   return { keys, cluster, of };
 }
 
-test('the leader makes the authority, others get it from whoever has it', async () => {
+test('the leader creates the CA, and other nodes fetch it from any node that has it', async () => {
   const { cluster, of } = world();
   assert.equal(await of(2)(), null);
   assert.deepEqual(await of(1)(), { cert: 'c1', key: 'k' });
@@ -86,7 +86,7 @@ test('the leader makes the authority, others get it from whoever has it', async 
   assert.equal(cluster.made, 1);
 });
 
-test('another authority is made only when nobody who answers has the key, and not at once', async () => {
+test('a new CA is created only after no reachable node has had the key for ten minutes', async () => {
   const { keys, cluster, of } = world();
   await of(1)();
   keys.clear();
@@ -98,7 +98,7 @@ test('another authority is made only when nobody who answers has the key, and no
   assert.equal(cluster.published, 'c2');
 });
 
-test('an authority that was withdrawn does not come back, whoever leads', async () => {
+test('a withdrawn CA is not published again, even by a new leader', async () => {
   const { cluster, of } = world();
   await of(1)();
   await of(2)();
@@ -107,7 +107,7 @@ test('an authority that was withdrawn does not come back, whoever leads', async 
   assert.equal((await of(1, false)())?.cert, 'c2');
 });
 
-test('one that ends keeps its key, also when the first renewal was not published', async () => {
+test('an expiring CA is renewed with the same key, even if the first renewal was not published', async () => {
   const { keys, cluster, of } = world();
   keys.set(2, { cert: 'ending', key: 'old' });
   for (const round of ['first', 'again']) {
@@ -117,7 +117,7 @@ test('one that ends keeps its key, also when the first renewal was not published
   }
 });
 
-test('who pins an authority trusts what its renewal signs, and not what a new one does', {
+test('a client that pins the CA trusts certificates of the renewed CA, but not of a new one', {
   skip: without_openssl,
 }, async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
@@ -136,7 +136,7 @@ test('who pins an authority trusts what its renewal signs, and not what a new on
   await assert.rejects(trust(await makeAuthority(dir, 'c')), /verification failed/);
 });
 
-test("cluster verify names what ends, what is of a former authority, and an operator's file that is wrong", {
+test('cluster verify reports a certificate that expires, is from a former CA, or is invalid', {
   skip: without_openssl,
 }, async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
@@ -161,7 +161,7 @@ test("cluster verify names what ends, what is of a former authority, and an oper
   }
 });
 
-test("an operator's certificate is taken with its own key, and while it is valid", {
+test('a custom certificate is accepted only with its own key, and while it is valid', {
   skip: without_openssl,
 }, async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
@@ -181,7 +181,7 @@ test("an operator's certificate is taken with its own key, and while it is valid
   for (const wall_s of [0, endOf(cert)]) assert.match(pemProblem(cert + key, wall_s), /only valid from/);
 });
 
-test("a node's certificate is kept until 60 days before its end, then made anew by the same authority", {
+test("a node's certificate is renewed by the same CA 60 days before it expires", {
   skip: without_openssl,
 }, async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
@@ -209,7 +209,7 @@ test("a node's certificate is kept until 60 days before its end, then made anew 
   assert.equal((await shown()).cert, cert, 'the new one is kept');
 });
 
-test('a leader without an API of its own makes one authority for those who ask', {
+test('a leader that does not serve the API creates one CA for the nodes that ask', {
   skip: without_openssl,
 }, async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
