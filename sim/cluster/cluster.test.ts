@@ -10,7 +10,7 @@ import { VirtualTime } from './virtual-time.ts';
 
 const turn = (next: () => void) => void setImmediate(next);
 
-test('the same seed gives the same run, to the last line', async () => {
+test('the same seed gives an identical run', async () => {
   const run = (seed: number) => runSeed({ seed, nodes: 3, minutes: 1, protection_changes: false, turn });
   const first = await run(11);
   const second = await run(11);
@@ -26,7 +26,7 @@ for (const [seed, nodes] of [
   [3, 5],
   [4, 7],
 ] as const) {
-  test(`seed ${seed}: ${nodes} hosts under load and faults hold what they must, and converge`, async () => {
+  test(`seed ${seed}: ${nodes} hosts keep all invariants under load and faults, and converge`, async () => {
     const { jobs, marks } = await runSeed({ seed, nodes, minutes: 2, protection_changes: false, turn });
     assert.ok(jobs > 5, `${jobs} jobs`);
     for (const mark of [
@@ -45,7 +45,7 @@ test('guests get devices under faults, and a host with a tied guest can be reins
   assert.ok(marks.count('reinstalled host took its place') > 0);
 });
 
-test('timers come in order of time, then of making; canceled ones not at all; promises settle in between', async () => {
+test('virtual timers fire in order of time, then of creation, and promises settle between them', async () => {
   const time = new VirtualTime(turn);
   const seen: string[] = [];
   const say = (what: string) => () => {
@@ -70,7 +70,7 @@ test('timers come in order of time, then of making; canceled ones not at all; pr
   assert.equal(time.now_ms, 1000);
 });
 
-test('oracles: an instance that runs twice, a job promised twice, an address that stays on two hosts', async () => {
+test('the oracles report a guest that runs twice, a reused job ID and a duplicate master IP', async () => {
   const time = new VirtualTime(turn);
   const breaches: string[] = [];
   const oracles = new Oracles(time, (what) => breaches.push(what));

@@ -17,7 +17,7 @@ function look(scope: Scope, states: number): Explored {
   return explore({ createCore, bounds: scope.bounds(2, 3), scene, lag, states, seed: 7, audits: 200 });
 }
 
-test('no order of events within the bounds breaks a property of Raft: 24,000 states', () => {
+test('no order of events violates a property of Raft in 24,000 explored states', () => {
   const marks = new Set<string>();
   let states = 0;
   for (const scope of scopes) {
@@ -43,7 +43,7 @@ test('no order of events within the bounds breaks a property of Raft: 24,000 sta
   }
 });
 
-test('a bound that can be exhausted is, with the same states each time', () => {
+test('a small state space is explored completely, with the same result each time', () => {
   const bounds = { ...quiet, max_term: 1, proposals: 1 };
   const once = () =>
     explore({ createCore, bounds, scene: settled, lag: prompt, states: 100_000, seed: 1, audits: 50 });
@@ -53,7 +53,7 @@ test('a bound that can be exhausted is, with the same states each time', () => {
   assert.deepEqual(once(), found);
 });
 
-test('a trace replays to where it came from, and a step that is not possible is refused', () => {
+test('a valid trace can be replayed, and an impossible step is refused', () => {
   const trace = ['@1 timeout', '@2 pre-vote @1>@2 t1 last 0/0', '@1 pre-vote-reply @2>@1 t1 granted'];
   assert.equal(replay({ createCore, lag: prompt }, trace), null);
   assert.throws(
@@ -62,7 +62,7 @@ test('a trace replays to where it came from, and a step that is not possible is 
   );
 });
 
-test('renaming the members: sets stay sorted, and two renamings that cancel out change nothing', () => {
+test('renaming members keeps sets sorted, and the inverse renaming restores the state', () => {
   const text = 'a @1>@2 {@1@3}\nb {@1@2}&{@1@2@3} @9 @0';
   assert.equal(renamed(text, [2, 3, 1]), 'a @2>@3 {@1@2}\nb {@2@3}&{@1@2@3} @9 @0');
   for (const permutation of permutations) {

@@ -78,7 +78,7 @@ const cases: readonly Case[] = [
 ];
 
 for (const { name, mutant, scene = () => undefined, bounds = {}, lag = {}, breach } of cases) {
-  test(`found: ${name}`, (t) => {
+  test(`the explorer finds the bug that ${name}`, (t) => {
     const common = {
       bounds: { ...quiet, ...bounds },
       lag: { lazy_sync: false, lazy_apply: false, ...lag },

@@ -121,11 +121,11 @@ const short = (w: HaWorld) =>
         : `${kindOf(a)} ${a.instance}${kindOf(a) === 'failover' ? ` to ${a.op.target_node ?? 'any'}` : ''}`,
   );
 
-test('all well: nothing', () => {
+test('a healthy cluster needs no action', () => {
   assert.deepEqual(decide(world(state({ web: { node: 'n0' } }))), []);
 });
 
-test('a paused watcher starts nothing until its time is over; a mere suspension starts it where it is', () => {
+test('a missing guest is not started during a watcher pause, but is while autorepair is suspended', () => {
   const under = (tag: string) =>
     short(
       world(state({ web: { node: 'n0' } }), {
@@ -138,14 +138,14 @@ test('a paused watcher starts nothing until its time is over; a mere suspension 
   assert.deepEqual(under('ganeti:watcher:autorepair:suspend'), ['start web']);
 });
 
-test('horizon: not a millisecond before T, then lost and failed over', () => {
+test('a node is declared lost and its guests fail over at the failover timeout, and not before', () => {
   const s = state({ web: { node: 'n0' } });
   assert.deepEqual(short(world(s, {}, { n0: T - 1 })), []);
   assert.deepEqual(short(world(s, {}, { n0: T })), ['n0 lost', 'failover web to any']);
   assert.equal(evidenceFor(world(s, {}, { n0: T }), 'n0')?.kind, 'horizon');
 });
 
-test('power: no need to wait for T, guarded or not, in a storm or not; not of a node that is heard, nor for a later boot', () => {
+test('an unreachable node that is confirmed to have no power fails over before the timeout', () => {
   const s = state({ web: { node: 'n0' } });
   const suspect = { n0: 0.4 * model_ha.lease_ms };
   const off = (boot: number) => ({ no_power: new Map([['n0', { boot, text: 'n0 has no power' }]]) });
@@ -164,7 +164,7 @@ test('power: no need to wait for T, guarded or not, in a storm or not; not of a 
   assert.deepEqual(short({ ...w, unseen }), ['n0 lost', 'failover web to any'], 'after a recovery, too');
 });
 
-test('fenced: without power, and switched off by the cluster in this boot; a person’s power cut leaves it lost', () => {
+test('a node without power is marked fenced only if the cluster powered it off in this boot', () => {
   const suspect = { n0: 0.4 * model_ha.lease_ms };
   const no_power = new Map([['n0', { boot: 1, text: 'n0 has no power' }]]);
   const w = world(state({ web: { node: 'n0' } }), { no_power }, suspect);
@@ -183,7 +183,7 @@ test('fenced: without power, and switched off by the cluster in this boot; a per
   assert.deepEqual(short({ ...as('lost', 1), no_power: new Map() }), [], 'the order alone proves nothing');
 });
 
-test('word: after T, guarded or not, in a storm or not; before it nothing', () => {
+test('a manual fence confirmation allows any failover, but only after the failover timeout', () => {
   const given = (silent_ms: number): HaWorld => {
     const w = world(state({ web: { node: 'n0' } }), {}, { n0: silent_ms });
     const word = { boot: 1, by: 'ann', time: 1, text: '' };
@@ -196,7 +196,7 @@ test('word: after T, guarded or not, in a storm or not; before it nothing', () =
   assert.deepEqual(short({ ...given(T), memory: storm }), ['hold', 'n0 lost', 'failover web to any']);
 });
 
-test('a new leader waits T from its own election, heard or not', () => {
+test('a new leader counts the failover timeout of an unreachable node from its own election', () => {
   const s = state({ web: { node: 'n0' } });
   const others = new Map(['n1', 'n2', 'n3', 'n4'].map((n) => heard(n)));
   assert.deepEqual(short(world(s, { heard: others, leader_since_ms: now - T + 1 })), []);
@@ -206,7 +206,7 @@ test('a new leader waits T from its own election, heard or not', () => {
   ]);
 });
 
-test('the largest values that a node may hold count', () => {
+test('a node that may hold a longer lease gets a longer failover timeout', () => {
   const s = state({ web: { node: 'n0' } });
   const w = world(s, {}, { n0: T });
   const [, before] = heard('n0', T);
@@ -214,13 +214,13 @@ test('the largest values that a node may hold count', () => {
   assert.deepEqual(short({ ...w, heard: larger }), []);
 });
 
-test('an operator who sets offline, and a silent live report, are no evidence', () => {
+test('neither the offline flag nor a missing live report is evidence for a failover', () => {
   const s = state({ web: { node: 'n0' } });
   const w = world(s, {}, { n0: T - 1 });
   assert.deepEqual(short({ ...w, nodes: change(w.nodes, 'n0', { offline: true }), live: new Map() }), []);
 });
 
-test('boot: restarted at once on its own node when that is well, file disks too; elsewhere only if protected', () => {
+test('after a reboot, guests restart on their node, or fail over if eligible and it is unreachable', () => {
   const s = {
     ...state({ web: { node: 'n0' }, file: { node: 'n0' } }),
     boots: new Map([...state({}).boots, ['n0', 2]]),
@@ -235,13 +235,13 @@ test('boot: restarted at once on its own node when that is well, file disks too;
   assert.deepEqual(short(gone), ['failover web to any'], 'its old boot is over, no need to wait for T');
 });
 
-test('a boot that is heard but not logged waits for the log', () => {
+test('a reboot causes no action until it is recorded in the Raft log', () => {
   const s = state({ web: { node: 'n0' } });
   const w = world(s);
   assert.deepEqual(short({ ...w, heard: new Map([...w.heard, heard('n0', 10, 2)]) }), []);
 });
 
-test('unprotected instances wait for their node; a disk that nobody knows protects nothing', () => {
+test('an instance does not fail over if autorepair is off or one of its disks is unknown', () => {
   const s = state({ web: { node: 'n0' } });
   const w = world(s, {}, { n0: T });
   const off = { ...w.cluster, ha: { ...model_ha, autorepair: 'off' as const } };
@@ -251,7 +251,7 @@ test('unprotected instances wait for their node; a disk that nobody knows protec
   ]);
 });
 
-test('not twice on a busy instance, not one that is down, not before its back-off is over', () => {
+test('an instance does not fail over while it is busy, stopped, or waiting for a retry', () => {
   const s = state({ web: { node: 'n0' } });
   const w = world(s, {}, { n0: T });
   assert.deepEqual(short({ ...w, busy: new Set(['web']) }), ['n0 lost']);
@@ -271,7 +271,7 @@ test('not twice on a busy instance, not one that is down, not before its back-of
   );
 });
 
-test('should run and does not: started where its owner is well, by live data younger than its last job', () => {
+test('a missing guest is started if its node is healthy and has reported since the last job', () => {
   const s = state({ web: { node: 'n0' } });
   const w = world(s, { live: new Map([['n0', live()]]) });
   assert.deepEqual(short(w), ['start web']);
@@ -295,7 +295,7 @@ test('should run and does not: started where its owner is well, by live data you
   );
 });
 
-test('highest priority first, four at a time on a node', () => {
+test('guests start in order of priority, at most four at a time on a node', () => {
   const names = ['a', 'b', 'c', 'd', 'e', 'f'];
   const s = state(Object.fromEntries(names.map((name) => [name, { node: 'n0' }])));
   const tags: Record<string, string[]> = { f: ['skein:priority:5'], e: ['skein:priority:-1'] };
@@ -309,13 +309,13 @@ test('highest priority first, four at a time on a node', () => {
   assert.deepEqual(short({ ...w, busy }), ['start f', 'start d', 'start e'], 'other jobs use no start slot');
 });
 
-test('failovers without a target share what the well nodes have left', () => {
+test('failovers without a target node are limited to the start slots of the healthy nodes', () => {
   const names = Array.from({ length: 20 }, (_, i) => `i${String(i).padStart(2, '0')}`);
   const s = state(Object.fromEntries(names.map((name) => [name, { node: 'n0' }])), 3);
   assert.equal(decide(world(s, {}, { n0: T })).filter((a) => kindOf(a) === 'failover').length, 8);
 });
 
-test('lost → returning when heard → member after a calm time', () => {
+test('a lost node is returning once it is reachable, and healthy once it has been stable', () => {
   const s: ModelState = { ...state({}), health: new Map([['n0', 'lost']]) };
   assert.deepEqual(short(world(s)), ['n0 returning']);
   assert.deepEqual(short(world(s, {}, { n0: 0.4 * model_ha.lease_ms })), []);
@@ -333,7 +333,7 @@ test('lost → returning when heard → member after a calm time', () => {
     assert.deepEqual(short(world(returning, { wall_s, memory: since(now - calm_ms) })), ['n0 member']);
 });
 
-test('calm is counted from when a leader first sees a node returning and heard; a gap begins it anew', () => {
+test('a returning node counts as stable from when the leader sees it, and a gap resets that time', () => {
   const at = (health: Node['health'], now_ms: number, silent: Readonly<Record<string, number>> = {}) => ({
     ...world({ ...state({}), health: new Map([['n0', health]]) }, {}, silent),
     now_ms,
@@ -350,7 +350,7 @@ test('calm is counted from when a leader first sees a node returning and heard; 
   assert.equal(calm(memory), now + 4);
 });
 
-test('storm brake: holds horizon, not boot; declares nobody lost; lifts after a calm time', () => {
+test('a mass failure suspends failover, except after a reboot, until the cluster has been stable', () => {
   const owners = { a: { node: 'n0' }, b: { node: 'n1' }, c: { node: 'n2' }, d: { node: 'n3', boot: 0 } };
   const s = state(owners, 7);
   const silent = { n0: T, n1: T, n2: T };
@@ -377,14 +377,14 @@ test('storm brake: holds horizon, not boot; declares nobody lost; lifts after a 
   assert.equal(memory.storm.on, false);
 });
 
-test('a person who lifts the storm brake waives no evidence', () => {
+test('resuming failover by hand after a mass failure still requires evidence', () => {
   const lift = (n0: number) => lossesToLift(world(state({}, 7), {}, { n0, n1: T - 1, n2: T - 1 }));
   assert.match(String(lift(T - 1)), /cannot resume failover yet: instances may still be running on/);
   const losses = lift(T);
   assert.deepEqual(typeof losses === 'string' ? losses : losses.map(({ node }) => node), ['n0']);
 });
 
-test('hosts in a planned shutdown do not keep the storm brake on, and are not lost without evidence', () => {
+test('hosts in a planned shutdown do not block resuming failover, and are not declared lost', () => {
   const planned = ['n0', 'n1', 'n2', 'n3', 'n4', 'n5', 'n6'];
   const failed = ['n7', 'n8', 'n9', 'n10', 'n11', 'n12', 'n13'];
   const all = world(state({}, 20), {}, Object.fromEntries([...planned, ...failed].map((uuid) => [uuid, T])));
@@ -398,7 +398,7 @@ test('hosts in a planned shutdown do not keep the storm brake on, and are not lo
   assert.match(String(lossesToLift(disarm('by-an-operator'))), /cannot resume failover yet/);
 });
 
-test('nodes that fell silent long before each other are no storm', () => {
+test('nodes that become unreachable long after each other do not count as a mass failure', () => {
   const s = state({}, 7);
   let memory = observe(no_memory, world(s, {}, { n0: 700 }));
   const step = (ms: number, silent: string[]) => {
@@ -420,7 +420,7 @@ test('nodes that fell silent long before each other are no storm', () => {
   assert.equal(memory.storm.on, true);
 });
 
-test('a guest that shut itself down is recorded as down where that is allowed, else started again', () => {
+test('a guest that shut itself down is recorded as down if that is allowed, and otherwise restarted', () => {
   const s = state({ web: { node: 'n0' } });
   const base = world(s);
   const ended = (epoch: number) => {
@@ -445,7 +445,7 @@ test('a guest that shut itself down is recorded as down where that is allowed, e
   assert.deepEqual(acts({ cluster, live: ended(1), busy: new Set(['web']) }), []);
 });
 
-test('what was stopped because its host goes down is started by nobody, before that is back', () => {
+test('a guest that was stopped for the shutdown of its host is not started until the host is back', () => {
   const s = state({ web: { node: 'n0' } });
   const base = world(s);
   const nodes = base.nodes.map((node) =>
@@ -470,7 +470,7 @@ test('what was stopped because its host goes down is started by nobody, before t
   assert.deepEqual(acts({ nodes: rebooted, heard: back }), ['failover'], 'there, under a new epoch');
 });
 
-test('made anew: only where the policy says so, its host is vouched off and marked offline, and there is no storm', () => {
+test('an instance is re-created only if the policy allows and its node is offline and confirmed off', () => {
   const s = state({ i0: { node: 'n0' } });
   const disk = { uuid: 'd0', dev_type: 'file' } as Disk;
   const [instance] = toInstances(s);

@@ -13,7 +13,7 @@ const histories = 2000;
 /** The number of histories within which each mutant must cause a double run. */
 const mutant_histories = 4000;
 
-test(`no double run in ${histories} histories, and the rare states are reached`, () => {
+test(`no guest runs twice in ${histories} histories, which reach all rare states`, () => {
   const reached = new Map<string, number>();
   for (let seed = 1; seed <= histories; seed += 1) {
     const { events, marks } = runHistory(seed, 'none');
@@ -62,7 +62,7 @@ const mutants: readonly Exclude<Variant, 'none'>[] = [
 ];
 
 for (const mutant of mutants) {
-  test(`caught: ${mutant}`, () => {
+  test(`the mutant ${mutant} makes a guest run twice`, () => {
     for (let seed = 1; seed <= mutant_histories; seed += 1) {
       if (doubleRuns(runHistory(seed, mutant).events).length > 0) return;
     }

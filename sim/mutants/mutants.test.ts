@@ -37,7 +37,7 @@ registerHooks({
 });
 
 for (const mutant of mutants) {
-  test(`applies: ${mutant.name}`, async () => {
+  test(`the patch of mutant ${mutant.name} applies and loads`, async () => {
     for (const file of filesOf(mutant)) {
       assert.notEqual(patched(file, sourceOf(file), mutant.edits), sourceOf(file));
       await import(new URL(`${file}?mutant=${mutant.name}`, root).href);
@@ -45,13 +45,13 @@ for (const mutant of mutants) {
   });
 }
 
-test('at least 30, each with a name of its own and a reason', () => {
+test('there are at least 30 mutants, each with a unique name and a description of its danger', () => {
   assert.ok(mutants.length >= 30, `${mutants.length} mutants`);
   assert.equal(new Set(mutants.map(({ name }) => name)).size, mutants.length);
   for (const { name, danger } of mutants) assert.match(danger, /^[A-Z].{20,}\.$/, name);
 });
 
-test('a text that is missing or there twice is an error', () => {
+test('a patch fails if its search text is missing or occurs twice', () => {
   const edit = (find: string) => [{ file: 'a.ts', find, replace: 'x' }];
   assert.equal(patched('a.ts', 'one two', edit('two')), 'one x');
   assert.equal(patched('b.ts', 'one two', edit('two')), 'one two');
@@ -59,7 +59,7 @@ test('a text that is missing or there twice is an error', () => {
   assert.throws(() => patched('a.ts', 'two two', edit('two')), PatchError);
 });
 
-test('two mutants are killed, and the real code is not', () => {
+test('the simulator detects two mutants, and reports no violation in the real code', () => {
   const { status, text } = run(
     '--mutant',
     'no-check-quorum',
@@ -77,7 +77,7 @@ test('two mutants are killed, and the real code is not', () => {
   assert.equal(text.match(/the real code +\w+ +- /g)?.length, 2, text);
 });
 
-test('a mutant that the simulator cannot see survives, and the run fails', () => {
+test('the run fails if a mutant survives', () => {
   // The number of seeds and the time budget are too small to detect this mutant.
   const { status, text } = run(
     '--mutant',
@@ -93,7 +93,7 @@ test('a mutant that the simulator cannot see survives, and the run fails', () =>
   assert.match(text, /SURVIVED joint-skipped/);
 });
 
-test('breaches are named after their oracle', () => {
+test('violations are named after the oracle that found them', () => {
   assert.equal(oracleOf('O1: instance i1 runs on n1 while it runs on n2 (at 5 ms)'), 'O1');
   assert.equal(oracleOf('members 1 and 2 both lead term 3\nnode sim'), 'one leader a term');
   assert.equal(oracleOf('member 3 ended itself: an invariant is broken: entry 4'), 'assertion of the core');

@@ -14,7 +14,7 @@ const frames: readonly Frame[] = [
 const data = new Uint8Array([1, 2, 3, 4]);
 const hash = new Uint8Array(createHash('sha256').update(data).digest());
 
-test('an altered frame is refused, the frame itself is not', () => {
+test('an altered frame is refused, and the original is accepted', () => {
   const draws = new Knobs(1);
   for (const frame of frames) {
     const bytes = encodeFrame(frame);
@@ -28,7 +28,7 @@ test('an altered frame is refused, the frame itself is not', () => {
   }
 });
 
-test('an altered chunk differs from what the hash is of, and nothing else of it does', () => {
+test('an altered snapshot chunk no longer matches its hash, and keeps all other fields', () => {
   const draws = new Knobs(2);
   const chunk = { type: 'snapshot-chunk', ...envelope, transfer: 5, sequence: 0 } as const;
   let chunks = 0;

@@ -14,7 +14,7 @@ function process(clock: SimClock, id: number): SimProcess {
   });
 }
 
-test('who stirs is looked at, also when promises bring it about after its own event', async () => {
+test('a process that reports activity is checked, even if it reports from a later promise', async () => {
   const clock = new SimClock();
   const [a, b] = [process(clock, 1), process(clock, 2)];
   const seen: string[] = [];
@@ -35,7 +35,7 @@ test('who stirs is looked at, also when promises bring it about after its own ev
   assert.match(seen[1] ?? '', /^2 at /);
 });
 
-test('events come in the order of their moments, ties in that of their making; a frozen process waits', async () => {
+test('events run in order of time, and those of a frozen process wait until it is thawed', async () => {
   const clock = new SimClock();
   const [a, b] = [process(clock, 1), process(clock, 2)];
   const order: string[] = [];

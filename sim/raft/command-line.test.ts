@@ -26,14 +26,14 @@ function run(...args: readonly string[]) {
   return { status, text: stdout + stderr };
 }
 
-test('every so many runs one is made twice', () => {
+test('--twice-every repeats every nth run', () => {
   const { status, text } = run('--seeds', '6', '--base', '7', '--ms', '3000', '--twice-every', '2');
   assert.equal(status, 0, text);
   assert.match(text, /runs 6, breaches 0, 3 run twice/);
   assert.match(run('--seeds', '3', '--base', '7', '--ms', '1000').text, /runs 3, breaches 0, 0 run twice/);
 });
 
-test('a run that goes in two ways is a breach', async () => {
+test('a seed that gives two different runs is reported as a violation', async () => {
   let nth = 0;
   const runs = async (seed: number) => ({ trace_hash: `${seed} ${nth++}` });
   await assert.rejects(runTwice(runs, 5), /seed 0x00000005 ran in two ways: 5 0, 5 1/);
@@ -46,7 +46,7 @@ function judge(records: readonly HistoryRecord[]) {
   return checkHistory(records.flatMap((record) => operationOf(record) ?? []));
 }
 
-test('a history is written, read back and judged; a client is not heard of again after an unknown outcome', () => {
+test('--history writes a linearizable history, in which an unknown outcome ends its client', () => {
   const file = join(dir, 'history.jsonl');
   const { status, text } = run('--seed', '0x3', '--ms', '15000', '--history', file);
   assert.equal(status, 0, text);
@@ -88,7 +88,7 @@ test('a history is written, read back and judged; a client is not heard of again
   assert.equal(judge(records.with(read, { ...records[read]!, result: 'never written' })).ok, false);
 });
 
-test('a breach leaves its history', async () => {
+test('a run that ends with a violation still exports its history', async () => {
   const sink = (line: string) => {
     if (line.endsWith('all faults end')) throw new Error('a breach');
   };
@@ -102,7 +102,7 @@ test('a breach leaves its history', async () => {
     assert.deepEqual(parseRecord(formatRecord(record), at + 1), JSON.parse(JSON.stringify(record)));
 });
 
-test('a history of many runs is refused', () => {
+test('--history is refused for more than one run', () => {
   const { status, text } = run('--seeds', '2', '--history', join(dir, 'none'));
   assert.notEqual(status, 0);
   assert.match(text, /--history: expected --seed/);

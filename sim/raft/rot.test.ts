@@ -27,7 +27,7 @@ async function written(astray: SimDisk['astray']) {
   return { disk, world };
 }
 
-test('rot changes one place of the log, and a start that loses anything by it says so', async () => {
+test('bit rot changes one file, and the log then opens with all entries or reports a fault', async () => {
   let found = 0;
   for (let seed = 1; seed <= 60; seed++) {
     const { disk, world } = await written(null);
@@ -45,7 +45,7 @@ test('rot changes one place of the log, and a start that loses anything by it sa
   assert.ok(found > 10, `${found} found`);
 });
 
-test('a write that goes astray leaves its own place as it was, and is found', async () => {
+test('a misdirected write is detected when the log is opened', async () => {
   const places: number[] = [];
   const { world } = await written((_name, offset) => {
     // Misdirect only a write of records, because the term and the vote are stored twice.

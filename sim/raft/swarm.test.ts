@@ -36,7 +36,7 @@ async function hashes() {
 // would make them many times slower.
 const [swarmed, hashed] = await Promise.allSettled([swarm(), hashes()]);
 
-test(`${runs} runs of ${ms / 1000} s under faults keep every promise and come together again`, () => {
+test(`${runs} runs of ${ms / 1000} s under faults keep all invariants and converge`, () => {
   if (swarmed.status === 'rejected') throw swarmed.reason;
   const { marks, faults, ok } = swarmed.value;
   assert.ok(
@@ -54,7 +54,7 @@ test(`${runs} runs of ${ms / 1000} s under faults keep every promise and come to
   assert.ok(ok > 1000, `${ok} operations succeeded`);
 });
 
-test('the same seed is the same run, another seed another', () => {
+test('the same seed gives the same run, and another seed gives a different one', () => {
   if (hashed.status === 'rejected') throw hashed.reason;
   const { first, again, other } = hashed.value;
   assert.equal(again, first);

@@ -15,7 +15,7 @@ function result(): RunResult {
   return { seed: 1, virtual_ms: 1000, events: 4, marks, faults, operations, committed: 8, terms: 9, ...rest };
 }
 
-test('a tally adds runs up, and goes on where its text ended', () => {
+test('a tally sums up runs, and can be continued from its saved text', () => {
   const tally = new Tally(7, 60_000);
   tally.add(result());
   tally.breaches.push(12);
@@ -30,7 +30,7 @@ test('a tally adds runs up, and goes on where its text ended', () => {
   assert.equal(again.faults.count('bit rot'), 4);
 });
 
-test('what is no tally is an error', () => {
+test('text that is not a valid tally is rejected', () => {
   const whole = new Tally(7, 60_000).toText();
   for (const bad of [
     '',
@@ -44,7 +44,7 @@ test('what is no tally is an error', () => {
   assert.throws(() => Tally.of(whole.replace('"events": 0', '"events": "0"')), /events/);
 });
 
-test('rates say what is too rare for a budget', () => {
+test('the table of rates marks the situations that are too rare for the time budget', () => {
   const marks = new Marks(['often', 'seldom']);
   marks.hit('often', 60);
   marks.hit('seldom', 1);

@@ -16,7 +16,7 @@ function made<T>(make: (fail: (what: string) => void) => T): { oracle: T; breach
   return { oracle: make((what) => breaches.push(what)), breaches };
 }
 
-test('a keeper that is told of another end than was granted; grants of an earlier boot', () => {
+test('the lease oracle reports a deadline that was not granted in the current boot', () => {
   const { oracle, breaches } = made((fail) => new LeaseOracles(fail));
   oracle.booted('a');
   oracle.granted('a', { term: 1, sent_at_ms: 1_000, lease_ms: 10_000 }, 1);
@@ -31,7 +31,7 @@ test('a keeper that is told of another end than was granted; grants of an earlie
   assert.equal(breaches.length, 2);
 });
 
-test('grants that a host forwards are not its own, and do not displace its own', async () => {
+test('the lease oracle does not count the grants that a host forwards as its own', async () => {
   const { oracle, breaches } = made((fail) => new LeaseOracles(fail));
   const handlers = new Map();
   const mesh = {
@@ -50,7 +50,7 @@ test('grants that a host forwards are not its own, and do not displace its own',
   assert.equal(breaches.length, 1);
 });
 
-test('a lease granted by a leader of an earlier term, for a renewal sent when a later one was elected', () => {
+test('the lease oracle reports a grant by an old leader for a renewal sent after a new election', () => {
   const { oracle, breaches } = made((fail) => new LeaseOracles(fail));
   const grant = (term: number) => ({ term, sent_at_ms: 1_000, lease_ms: 10_000 });
   oracle.elected(1, 4);
@@ -65,7 +65,7 @@ test('a lease granted by a leader of an earlier term, for a renewal sent when a 
   assert.match(String(breaches), /^O1: a is granted a lease in term 4/);
 });
 
-test('a step that has ended and is asked for again', () => {
+test('O11 reports a step that is requested again after it has finished', () => {
   const stateOf = (status: string) =>
     ({ get: () => ({ name: 'start', status }) }) as unknown as Parameters<typeof doneAgain>[0];
   const key = { job: 5, op: 0, step: 1, undo: false };
@@ -75,7 +75,7 @@ test('a step that has ended and is asked for again', () => {
   assert.match(String(doneAgain(stateOf('undone'), { ...key, undo: true })), /its undoing is asked/);
 });
 
-test('an epoch that is started in a second boot, or on a second host', () => {
+test('O1 reports an epoch that is started in a second boot, or on a second host', () => {
   const { oracle, breaches } = made((fail) => new LeaseOracles(fail));
   oracle.booted('a');
   oracle.booted('b');
@@ -93,7 +93,7 @@ test('an epoch that is started in a second boot, or on a second host', () => {
   );
 });
 
-test('harm is needless where the leader, or long enough a majority, was in reach', () => {
+test('pausing or killing a guest is reported if the leader or a majority was reachable long enough', () => {
   const since = { served: 0, quorate: 0, passed_over: 0 };
   const weather = {
     servedMs: () => since.served,
@@ -155,7 +155,7 @@ function state(jobs: readonly Given[], instances: readonly string[]) {
   >[0];
 }
 
-test('a request that became two jobs', () => {
+test('O3 reports a request that became two jobs', () => {
   const one = { op: 'OP_TEST_DELAY', status: 'success' };
   assert.equal(
     jobTwice(
@@ -173,7 +173,7 @@ test('a request that became two jobs', () => {
   assert.match(jobTwice(state(twice, [])) ?? '', /^O3: client-1 became job 1 and job 2/);
 });
 
-test('an instance that no job which succeeded has made', () => {
+test('O11 reports an instance that no successful job has created', () => {
   const create = (id: number, status: string, log?: string): Given => ({
     id,
     op: 'OP_INSTANCE_CREATE',

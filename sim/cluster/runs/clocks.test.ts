@@ -1,5 +1,5 @@
 import { test } from 'node:test';
 import { runClocks } from './run-clocks.ts';
 
-test('clocks that are wrong by years end nothing early, extend nothing, and hold up no failover', () =>
+test('clocks that are wrong by years neither change an expiry nor delay a failover', () =>
   runClocks(1, setImmediate));

@@ -78,7 +78,7 @@ async function setUp(template: string, start: boolean) {
 
 for (const template of ['file', 'sharedfile', 'mirror'])
   for (const is_running of [true, false])
-    test(`a ${template} disk of a ${is_running ? 'running' : 'stopped'} instance`, async () => {
+    test(`a failure during the move of a ${is_running ? 'running' : 'stopped'} instance's ${template} disk loses no data`, async () => {
       const { cluster, acts, state, instance, disk, until, wait, submit, recover, move, hostOf } =
         await setUp(template, is_running);
       const knobs = new Knobs(seed);

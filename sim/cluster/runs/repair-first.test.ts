@@ -256,7 +256,7 @@ test('a job that has locked the other nodes is interrupted for a failover', asyn
   await scene.loseHost();
 });
 
-test('a failover does without a node whose job cannot be interrupted', async () => {
+test('a failover avoids a node whose job cannot be interrupted', async () => {
   const scene = await start('sharedfile');
   await scene.run({ OP_ID: 'OP_CLUSTER_SET_PARAMS', ndparams: { oob_program: '/oob' } });
   const op = { OP_ID: 'OP_OOB_COMMAND', command: 'power-on', node_names: ['n3'] };

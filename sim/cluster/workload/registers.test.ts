@@ -59,7 +59,7 @@ async function ran(between: Between): Promise<Registers> {
 const clients = (records: readonly HistoryRecord[]) => records.slice(2);
 const failure = (code: string) => Promise.reject(Object.assign(new Error('said so'), { code }));
 
-test('all is well: every kind of operation on every register, read from each host at the end', async () => {
+test('without faults, every operation succeeds and all hosts read the same final values', async () => {
   const registers = await ran((ask) => ask());
   await registers.finish();
   const { records } = registers;
@@ -79,7 +79,7 @@ test('all is well: every kind of operation on every register, read from each hos
   assert.equal(new Set(times).size, times.length, 'no two events at the same time');
 });
 
-test('a change that the log refuses is a compare-and-set of another value, one that was not done is none', async () => {
+test('a rejected compare-and-set is recorded as false, and an unattempted change as failed', async () => {
   const refused = await ran((ask, method) => (method === 'query' ? ask() : failure('not-found')));
   const outcomes = (records: readonly HistoryRecord[], op: string) => [
     ...new Set(
@@ -97,7 +97,7 @@ test('a change that the log refuses is a compare-and-set of another value, one t
   }
 });
 
-test('whatever else: a change may have been made, a read was none; the client goes on under another number', async () => {
+test("other errors fail a read, but leave a change unknown and retire its client's ID", async () => {
   for (const code of ['unknown-outcome', 'timeout', '']) {
     const registers = await ran(() => failure(code));
     const records = clients(registers.records);
@@ -112,13 +112,13 @@ test('whatever else: a change may have been made, a read was none; the client go
   }
 });
 
-test('an agent that does not answer is given up; until then its operations are under way', async () => {
+test('a change that the agent never answers is recorded with an unknown outcome', async () => {
   const registers = await ran((ask, method) => (method === 'query' ? ask() : new Promise(() => undefined)));
   for (const { op, return_us, outcome } of clients(registers.records))
     if (op !== 'read') assert.deepEqual([outcome, return_us], ['unknown', null]);
 });
 
-test('an agent that answers with what it once read is found out', async () => {
+test('stale reads from an agent are reported as not linearizable', async () => {
   const once = new Map<unknown, unknown>();
   const registers = await ran(async (ask, method, { resource }, host) => {
     if (method !== 'query' || host !== 'n2') return ask();
@@ -128,7 +128,7 @@ test('an agent that answers with what it once read is found out', async () => {
   await assert.rejects(registers.finish(), /^Error: O3: register \S+ is not linearizable: /);
 });
 
-test('a change that was acknowledged and not made is found out', async () => {
+test('an acknowledged change that was lost is reported as not linearizable', async () => {
   let count = 0;
   const registers = await ran((ask, method) => {
     count += method === 'query' ? 0 : 1;
@@ -137,7 +137,7 @@ test('a change that was acknowledged and not made is found out', async () => {
   await assert.rejects(registers.finish(), /^Error: O3: register \S+ is not linearizable: /);
 });
 
-test('a run hands over its history, line by line as the format has it, a breach or not', async () => {
+test('a run exports its history in the record format, even after a violation', async () => {
   let records: readonly HistoryRecord[] = [];
   const history = (all: readonly HistoryRecord[]) => {
     records = all;
