@@ -56,7 +56,7 @@ function byCases(voters: readonly MemberId[], of: readonly (boolean | undefined)
   return outcomes.has(true) ? 'won' : 'lost';
 }
 
-test('a majority reached: sorting and counting agree', () => {
+test('`majorityReached` gives the same index as counting the voters', () => {
   fc.assert(
     fc.property(half, reached, (voters, of) => {
       assert.equal(
@@ -68,7 +68,7 @@ test('a majority reached: sorting and counting agree', () => {
   );
 });
 
-test('a joint quorum reached: the lower half counts; halves may change places; with itself, or with nobody, it is simple', () => {
+test('a joint quorum has reached the lower of the indexes that its two halves have reached', () => {
   fc.assert(
     fc.property(half, half, reached, (a, b, of) => {
       const joint = (voters: MemberId[], voters_outgoing: MemberId[]): number =>
@@ -83,7 +83,7 @@ test('a joint quorum reached: the lower half counts; halves may change places; w
   );
 });
 
-test('a number below the one reached may fall without changing it, one at or above may rise', () => {
+test('the quorum index does not change when lower indexes fall or higher ones rise', () => {
   fc.assert(
     fc.property(half, half, reached, number, (voters, voters_outgoing, of, other) => {
       const halves = { voters, voters_outgoing };
@@ -108,7 +108,7 @@ test('a number below the one reached may fall without changing it, one at or abo
   );
 });
 
-test('votes: decided when no further answer can change it; the same laws as for numbers', () => {
+test('a simple or joint vote is decided exactly when no further answer can change it', () => {
   fc.assert(
     fc.property(half, half, answers, (a, b, of) => {
       const vote = (voter: MemberId): boolean | undefined => of[voter];
@@ -127,7 +127,7 @@ test('votes: decided when no further answer can change it; the same laws as for 
   );
 });
 
-test('votes: an answer that comes late leaves a decision as it is', () => {
+test('a late answer does not change a vote that is already decided', () => {
   fc.assert(
     fc.property(half, half, answers, answers, (voters, voters_outgoing, of, late) => {
       const halves = { voters, voters_outgoing };
@@ -169,7 +169,7 @@ function byLastWord(from: Configuration, changes: readonly MemberChange[]): Conf
   return configurationOf(all('add-voter'), all('add-learner'));
 }
 
-test('through a joint configuration or by single changes: the same members in the end', () => {
+test('a joint change and a series of single changes give the same configuration', () => {
   let compared = 0;
   fc.assert(
     fc.property(start, fc.array(change, { maxLength: 5 }), (from, changes) => {
@@ -202,7 +202,7 @@ test('through a joint configuration or by single changes: the same members in th
   assert.ok(compared > 5_000, `${compared} of 10,000 cases could be compared`);
 });
 
-test('a plan is simple exactly when at most one voter comes or goes, and ends where the changes say', () => {
+test('a planned change gives the requested members, and is joint only if several voters change', () => {
   fc.assert(
     fc.property(start, fc.array(change, { maxLength: 5 }), (from, changes) => {
       const goal = byLastWord(from, changes);

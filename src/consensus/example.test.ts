@@ -271,7 +271,7 @@ async function directory(t: TestContext): Promise<string> {
   return path;
 }
 
-test('three members count together, lose their leader, and find it again', {
+test('three members replicate counters, replace their leader, and let it catch up after a restart', {
   timeout: 120_000,
 }, async (t) => {
   const wires = new Wires();

@@ -69,11 +69,11 @@ const frames: readonly Frame[] = [
   { ...envelope, type: 'snapshot-ack', transfer: 5, next: 2, state: 'busy' },
 ];
 
-test('every frame comes back as it was', () => {
+test('every frame is unchanged after encoding and decoding', () => {
   for (const frame of frames) assert.deepEqual(decodeFrame(encodeFrame(frame)), frame);
 });
 
-test('what a member with damaged storage says carries the reason, cut to its limit', () => {
+test('the frames of a member with damaged storage carry the reason, cut to 200 characters', () => {
   for (const frame of frames) {
     if (['snapshot-offer', 'snapshot-chunk', 'snapshot-ack'].includes(frame.type)) continue;
     const said = { ...frame, faulty: 'r'.repeat(201) } as Frame;
@@ -81,7 +81,7 @@ test('what a member with damaged storage says carries the reason, cut to its lim
   }
 });
 
-test('bad frames are refused by name', () => {
+test('an invalid frame is refused with a message that says what is wrong', () => {
   const bad: readonly [readonly unknown[], RegExp][] = [
     [[2, 0, 1, 2, 7], /version 2, expected 1/],
     [[1, 99, 1, 2, 7], /unknown type/],
@@ -117,7 +117,7 @@ test('bad frames are refused by name', () => {
   assert.throws(() => decodeFrame(new Uint8Array(wire_limits.frame_bytes + 1)), WireError);
 });
 
-test('property: bytes of any kind give a frame or a WireError', () => {
+test('decoding arbitrary bytes gives a frame or a WireError', () => {
   const tampered = fc
     .tuple(fc.constantFrom(...frames), fc.nat(), fc.integer({ min: 0, max: 255 }))
     .map(([f, at, value]) => {

@@ -14,7 +14,7 @@ function led(): TestCluster {
   return cluster;
 }
 
-test('it waits to be asked for; then it goes out once, and nobody answers', () => {
+test('a deferred commit index is sent once, on `tellCommit`, and followers do not reply', () => {
   const cluster = led();
   const index = cluster.propose(1, 'a');
   const said = recorded(cluster);
@@ -37,7 +37,7 @@ test('it waits to be asked for; then it goes out once, and nobody answers', () =
   assert.equal(said.length, 2);
 });
 
-test('the next append takes it along, and then there is nothing to tell', () => {
+test('`tellCommit` sends nothing if an append has already carried the commit index', () => {
   const cluster = led();
   const first = cluster.propose(1, 'a');
   cluster.settle();
@@ -54,7 +54,7 @@ test('the next append takes it along, and then there is nothing to tell', () => 
   assert.deepEqual(said, []);
 });
 
-test('a member is told no more than it has acknowledged, and one that is silent makes nobody ask for ever', () => {
+test('`tellCommit` skips a follower that has not acknowledged the entry, and leaves nothing pending', () => {
   const cluster = led();
   cluster.cut = (m) => m.from === 3;
   const index = cluster.propose(1, 'a');
@@ -67,7 +67,7 @@ test('a member is told no more than it has acknowledged, and one that is silent 
   cluster.ticksUntil(() => cluster.commands(3).length === 1, 'the next heartbeats tell it');
 });
 
-test('one that is lost is repeated by the next heartbeat', () => {
+test('a commit index that was lost in transit is repeated by the next heartbeat', () => {
   const cluster = led();
   const index = cluster.propose(1, 'a');
   cluster.settle();
@@ -79,7 +79,7 @@ test('one that is lost is repeated by the next heartbeat', () => {
   assert.equal(cluster.status(2).commit, index);
 });
 
-test('a member with a log begun anew is told by an append, which compares the logs', () => {
+test('a member whose damaged log was replaced gets the commit index in an append, not a heartbeat', () => {
   const cluster = led();
   cluster.crash(3);
   cluster.damage(3, true);
@@ -100,7 +100,7 @@ test('a member with a log begun anew is told by an append, which compares the lo
   assert.deepEqual(cluster.commands(3), ['before', 'a']);
 });
 
-test('whoever does not lead has nothing to tell', () => {
+test('`tellCommit` sends nothing on a follower', () => {
   const cluster = led();
   const said = recorded(cluster);
   assert.equal(cluster.core(2).untoldCommit(), 0);

@@ -102,7 +102,7 @@ test('a vote request and a vote leave only after term and vote are on disk', () 
   assert.equal(answer.messages_after_sync[0]?.type, 'vote-reply');
 });
 
-test('nobody leads on a vote of its own that is not on disk', () => {
+test('a candidate does not become leader before its own vote is on disk', () => {
   const core = open(1, { snapshot: { index: 0, term: 0, configuration: configurationOf([1]) } });
   core.tick();
   assert.equal(core.status().role, 'candidate', 'a lone voter campaigns on its first tick');
@@ -113,7 +113,7 @@ test('nobody leads on a vote of its own that is not on disk', () => {
   assert.equal(core.status().role, 'leader');
 });
 
-test('one vote a term, first come first served, and again to the same', () => {
+test('a member votes only for the first candidate of a term, and repeats that vote if asked', () => {
   const core = open(1);
   core.step(vote({ from: 2 }));
   assert.equal(granted(core), true);
@@ -123,13 +123,13 @@ test('one vote a term, first come first served, and again to the same', () => {
   assert.equal(granted(core), true);
 });
 
-test('the vote outlives a restart', () => {
+test('a member keeps its vote after a restart', () => {
   const core = open(1, { hard_state: { term: 1, vote: 2, commit: 0 } });
   core.step(vote({ from: 3 }));
   assert.equal(granted(core), false);
 });
 
-test('no vote for a log that is behind', () => {
+test('a candidate whose log is out of date gets neither a vote nor a pre-vote', () => {
   const table: [last_index: number, last_term: number, granted: boolean][] = [
     [2, 2, true],
     [3, 2, true],
@@ -149,7 +149,7 @@ test('no vote for a log that is behind', () => {
   }
 });
 
-test('a voter that hears a leader grants neither pre-vote nor vote, and does not take up the term', () => {
+test('a voter with a live leader grants neither pre-vote nor vote, and keeps its term', () => {
   const core = open(1);
   core.step(heartbeat(3, 1));
   said(core);
@@ -162,7 +162,7 @@ test('a voter that hears a leader grants neither pre-vote nor vote, and does not
   assert.equal(granted(core), true, 'the leader itself asked for it');
 });
 
-test('once the leader is known to be lost, or silent for an election timeout, they are granted', () => {
+test('a pre-vote is granted once the leader is disconnected or silent for an election timeout', () => {
   const lost = open(1);
   lost.step(heartbeat(3, 1));
   lost.leaderLost(2, 5);
@@ -182,7 +182,7 @@ test('once the leader is known to be lost, or silent for an election timeout, th
   assert.equal(granted(silent), true);
 });
 
-test('a pre-vote leaves vote, term and the idea of the leader as they were', () => {
+test('a pre-vote does not change the vote, term or leader of its receiver', () => {
   const core = open(1, { hard_state: { term: 3, vote: 2, commit: 0 } });
   core.step(heartbeat(3, 3));
   said(core);
@@ -203,7 +203,7 @@ test("the leader's own pre-vote is granted by those who still follow it", () => 
   assert.equal(granted(core), true);
 });
 
-test('an answer says whether it answers a pre-vote, and counts for nothing else', () => {
+test('a granted pre-vote is not counted as a vote', () => {
   const core = open(1);
   while (core.status().role === 'follower') core.tick();
   said(core);
@@ -216,7 +216,7 @@ test('an answer says whether it answers a pre-vote, and counts for nothing else'
   assert.equal(core.status().role, 'leader');
 });
 
-test('a refusal of a pre-vote from a higher term brings that term', () => {
+test('a pre-candidate adopts the higher term of a member that refuses its pre-vote', () => {
   const core = open(1);
   while (core.status().role === 'follower') core.tick();
   core.step({ type: 'vote-reply', from: 2, to: 1, term: 7, pre: true, granted: false });
@@ -227,7 +227,7 @@ test('a refusal of a pre-vote from a higher term brings that term', () => {
   assert.deepEqual([reply?.term, reply?.type === 'vote-reply' && reply.granted], [7, false]);
 });
 
-test('once lost, a campaign that comes to nothing is repeated within ticks, with a back-off', () => {
+test('after the leader is lost, a failed campaign is repeated within ticks, with a back-off', () => {
   const core = open(1);
   core.step(heartbeat(3, 1));
   core.leaderLost(3, 0);
@@ -243,7 +243,7 @@ test('once lost, a campaign that comes to nothing is repeated within ticks, with
   assert.ok(rounds.every((at, i) => i === 0 || at - rounds[i - 1]! <= 10));
 });
 
-test('a candidate whose disk was slow gives the answers their time once its requests have left', () => {
+test('a candidate with a slow disk starts its timeout only when its vote requests are sent', () => {
   const core = open(1);
   while (core.status().role === 'follower') core.tick();
   said(core);
@@ -257,7 +257,7 @@ test('a candidate whose disk was slow gives the answers their time once its requ
   assert.equal(core.status().role, 'leader');
 });
 
-test('a delayed campaign waits its ticks', () => {
+test('a delayed campaign starts after the given number of ticks', () => {
   const core = open(1);
   core.step(heartbeat(3, 1));
   core.leaderLost(3, 2);
@@ -287,7 +287,7 @@ test('a member that can reach only part of the others does not disturb them', ()
   assert.deepEqual([cluster.leader(), cluster.status(1).term], [1, term]);
 });
 
-test('a member that comes back with a higher term is followed up: it is not left out for ever', () => {
+test('a member that returns with a higher term follows the leader again', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.cut = (m) => m.to === 3 || m.from === 3;
@@ -302,7 +302,7 @@ test('a member that comes back with a higher term is followed up: it is not left
   assert.ok(cluster.status(3).term > 9);
 });
 
-test('two leaders in a term, and a disk that lost what was acknowledged, end the member', () => {
+test('two leaders in one term, or the loss of acknowledged entries, are fatal errors', () => {
   const core = open(1);
   core.step(heartbeat(2, 1));
   assert.throws(() => core.step(heartbeat(3, 1)), InvariantError);
@@ -314,7 +314,7 @@ test('two leaders in a term, and a disk that lost what was acknowledged, end the
   assert.throws(() => open(1, { entries: [entry(1, 2)] }), InvariantError);
 });
 
-test('a learner never campaigns, and says when it has lost the leader', () => {
+test('a learner never campaigns, and reports when it has no leader', () => {
   const cluster = new TestCluster([1, 2], { learners: [3] });
   cluster.elect(1);
   cluster.propose(1, 'a');
@@ -326,7 +326,7 @@ test('a learner never campaigns, and says when it has lost the leader', () => {
   assert.deepEqual([cluster.status(3).role, cluster.status(3).leader], ['follower', 0]);
 });
 
-test('options that make no sense are refused', () => {
+test('invalid options are refused', () => {
   const initial = { hard_state: { term: 0, vote: 0, commit: 0 }, entries: [], applied: 0 };
   const snapshot = { index: 0, term: 0, configuration: trio };
   for (const wrong of [{ id: 0 }, { election_ticks: 4 }, { heartbeat_ticks: 0 }, { max_inflight: 0 }]) {

@@ -14,7 +14,7 @@ function entries(first: number, ...terms: number[]): Entry[] {
   return terms.map((term, i) => ({ index: first + i, term, kind: 'command', data: new Uint8Array(10) }));
 }
 
-test('a sync of entries that were replaced meanwhile counts for nothing, even if the same come back', () => {
+test('a sync does not make entries durable that were replaced meanwhile, even by equal ones', () => {
   const log = new EntryLog({ index: 0, term: 0 }, []);
   log.append(entries(1, 1, 2, 2));
   assert.equal(log.takeUnwritten(1).length, 3);
@@ -30,7 +30,7 @@ test('a sync of entries that were replaced meanwhile counts for nothing, even if
   assert.equal(log.durable, 3);
 });
 
-test('an append leaves no hole, no term falls, and what is durable stays in order', () => {
+test('an append that leaves a gap or lowers the term is refused', () => {
   const log = new EntryLog({ index: 4, term: 2 }, entries(5, 2, 3));
   assert.throws(() => log.append(entries(8, 3)), InvariantError);
   assert.throws(() => log.append(entries(7, 2)), InvariantError);
@@ -39,7 +39,7 @@ test('an append leaves no hole, no term falls, and what is durable stays in orde
   assert.equal(log.lastIndex, 6);
 });
 
-test('entries kept behind the snapshot stay usable; a log that contradicts its snapshot is refused', () => {
+test('entries from before the snapshot stay usable, unless they contradict it', () => {
   const log = new EntryLog({ index: 6, term: 2 }, entries(4, 1, 2, 2, 3));
   assert.equal(log.firstIndex, 5);
   assert.equal(log.term(4), 1);
@@ -56,7 +56,7 @@ test('a slice is bounded by bytes but never empty', () => {
   assert.throws(() => log.slice(2, 4), InvariantError);
 });
 
-test('compaction spares what is not durable', () => {
+test('compaction keeps entries that are not durable yet', () => {
   const log = new EntryLog({ index: 0, term: 0 }, entries(1, 1));
   log.append(entries(2, 1, 1));
   log.takeUnwritten(1);
@@ -68,7 +68,7 @@ test('compaction spares what is not durable', () => {
   assert.equal(log.term(3), 1);
 });
 
-test('a snapshot takes the place of all entries', () => {
+test('restoring a snapshot replaces all entries', () => {
   const other = new EntryLog({ index: 0, term: 0 }, entries(1, 1, 1, 1));
   other.restore({ index: 2, term: 2 });
   assert.equal(other.lastIndex, 2);

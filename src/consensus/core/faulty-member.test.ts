@@ -30,7 +30,7 @@ function withDamage(keeps_image = true): TestCluster {
 
 const faultyOf = (cluster: TestCluster, id: MemberId) => cluster.status(id).faulty.map((of) => of.id);
 
-test('the group goes on; the faulty member gets everything again, applies it, and is named', () => {
+test('a member with damaged storage gets and applies all entries again, and is reported as faulty', () => {
   for (const compacted of [false, true]) {
     const cluster = withDamage(false);
     if (compacted) cluster.compact(1, 0);
@@ -52,7 +52,7 @@ test('the group goes on; the faulty member gets everything again, applies it, an
   }
 });
 
-test('with the third voter dead nothing is committed or read, the lead ends, and the status says why', () => {
+test('with one voter faulty and one dead, the leader commits nothing, steps down and says why', () => {
   const cluster = withDamage();
   cluster.ticks(6);
   const before = cluster.status(1).commit;
@@ -74,7 +74,7 @@ test('with the third voter dead nothing is committed or read, the lead ends, and
   cluster.ticksUntil(() => cluster.commands(3).includes('alone'), 'the two sound ones to go on');
 });
 
-test('whoever comes to lead learns of it, and a candidate too', () => {
+test('a candidate and a new leader both learn which member is faulty', () => {
   const cluster = withDamage();
   cluster.crash(2);
   cluster.crash(1);
@@ -87,7 +87,7 @@ test('whoever comes to lead learns of it, and a candidate too', () => {
   assert.deepEqual(faultyOf(cluster, cluster.leader()), [3]);
 });
 
-test('it never votes, never campaigns, and takes no lead that is handed to it', () => {
+test('a faulty member never votes or campaigns, even for a leadership transfer', () => {
   const sent: Message[] = [];
   const core = createCore(testOptions(3), {
     hard_state: { term: 4, vote: 0, commit: 0 },
@@ -122,7 +122,7 @@ test('it never votes, never campaigns, and takes no lead that is handed to it', 
   assert.deepEqual(sent, []);
 });
 
-test('what it says counts for nothing even if it says yes', () => {
+test('the votes and acknowledgements of a faulty member do not count towards a quorum', () => {
   const sound = {
     snapshot: { index: 0, term: 0, configuration: configurationOf([1, 2, 3]) },
     entries: [],
@@ -170,7 +170,7 @@ test('what it says counts for nothing even if it says yes', () => {
   assert.match(handed.ok ? '' : handed.detail, /storage of member 3 is damaged: bit rot/);
 });
 
-test('only under a new number does it vote again', () => {
+test('a faulty member can become a voter again only under a new member ID', () => {
   const cluster = withDamage(false);
   cluster.ticks(6);
   assert.ok(cluster.core(1).proposeChange([{ type: 'add-learner', id: 3 }]).ok);
@@ -194,7 +194,7 @@ test('only under a new number does it vote again', () => {
   assert.deepEqual(cluster.commands(4).at(-1), 'd', 'the new member counts');
 });
 
-test('the most advanced log is the damaged one: what it acknowledged is not lost', () => {
+test('a committed entry is not lost when the most advanced log is damaged', () => {
   // Only the leader and member 3 store `b`. Then member 3 is damaged and the leader crashes.
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
@@ -215,7 +215,7 @@ test('the most advanced log is the damaged one: what it acknowledged is not lost
   cluster.ticksUntil(() => [1, 2, 3].every((id) => cluster.commands(id).includes('b')), 'b everywhere');
 });
 
-test('two of three faulty: nobody leads, nothing is committed', () => {
+test('with two of three voters faulty, there is no leader and nothing is committed', () => {
   const cluster = withDamage();
   cluster.ticks(6);
   const { commit } = cluster.status(1);
@@ -230,7 +230,7 @@ test('two of three faulty: nobody leads, nothing is committed', () => {
 
 type Reached = Record<'damages' | 'commits' | 'elections' | 'again' | 'snapshots', number>;
 
-test(`safety: ${seeds} seeds of ${steps} steps, with damage to a minority and, in every third run, to anyone`, () => {
+test(`Raft stays safe with damaged storage, over ${seeds} seeds of ${steps} steps`, () => {
   const reached: Reached = { damages: 0, commits: 0, elections: 0, again: 0, snapshots: 0 };
   for (let seed = 1; seed <= seeds; seed++) {
     try {

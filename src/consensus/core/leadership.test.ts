@@ -16,7 +16,7 @@ function detail(result: { ok: boolean; detail?: string }): string {
   return result.ok ? 'accepted' : (result.detail ?? '');
 }
 
-test('a read is confirmed by a round that began after it, not by one under way', () => {
+test('a read is confirmed only by a heartbeat round that began after the request', () => {
   const rounds = new QuorumRounds(1);
   const trio = configurationOf([1, 2, 3]);
   const under_way = rounds.begin(5);
@@ -34,14 +34,14 @@ test('a read is confirmed by a round that began after it, not by one under way',
   assert.deepEqual(rounds.abandon(), []);
 });
 
-test('reads that wait are bounded', () => {
+test('the number of waiting reads is limited', () => {
   const rounds = new QuorumRounds(1);
   for (let context = 0; context < max_waiting_reads; context++) rounds.request({ context, index: 1 });
   assert.equal(rounds.request({ context: -1, index: 1 }), false);
   assert.equal(rounds.abandon().length, max_waiting_reads);
 });
 
-test('no read before an entry of the own term is committed', () => {
+test('a leader accepts no read before an entry of its own term is committed', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.cut = (m) => m.type === 'append-reply';
   cluster.ticksUntil(() => cluster.leader() !== 0, 'a leader');
@@ -51,7 +51,7 @@ test('no read before an entry of the own term is committed', () => {
   assert.equal(cluster.core(cluster.leader()).requestRead(1), true);
 });
 
-test('a deposed leader that does not know it answers no read', () => {
+test('a deposed leader answers no read, even before it learns of its successor', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.cut = (m) => m.from === 1 || m.to === 1;
@@ -72,7 +72,7 @@ test('a deposed leader that does not know it answers no read', () => {
   assert.deepEqual(cluster.member(1).reads_failed, [42]);
 });
 
-test('reads of one turn share a round; a lone voter needs none', () => {
+test('concurrent reads share one heartbeat round, and a single voter needs no round', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.settle();
@@ -90,7 +90,7 @@ test('reads of one turn share a round; a lone voter needs none', () => {
   assert.deepEqual(alone.core(1).ready()?.reads, [{ context: 1, index: 1 }]);
 });
 
-test('the age of the quorum is that of the beginning of a round', () => {
+test('the age of the quorum counts from the start of the last confirmed heartbeat round', () => {
   const cluster = new TestCluster([1, 2, 3]);
   assert.equal(cluster.core(1).quorumAgeTicks(), 0);
   cluster.cut = isRound;
@@ -104,7 +104,7 @@ test('the age of the quorum is that of the beginning of a round', () => {
   assert.equal(cluster.core(1).quorumAgeTicks(), age + 3);
 });
 
-test('no change of members before an own-term entry is committed, nor while one is not applied', () => {
+test("a membership change is refused before the term's first commit, and while another is pending", () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.cut = (m) => m.type === 'append-reply';
   cluster.ticksUntil(() => cluster.leader() !== 0, 'a leader');
@@ -118,7 +118,7 @@ test('no change of members before an own-term entry is committed, nor while one 
   assert.match(detail(core.proposeChange([{ type: 'add-learner', id: 8 }])), /not applied yet/);
 });
 
-test('one voter more is a simple change, and counts from its append on', () => {
+test('adding one voter is a simple change, which takes effect when it is appended', () => {
   const cluster = new TestCluster([1]);
   cluster.ticks(1);
   cluster.add(2);
@@ -133,7 +133,7 @@ test('one voter more is a simple change, and counts from its append on', () => {
   assert.deepEqual(cluster.status(2).configuration.voters, [1, 2]);
 });
 
-test('several at once go through a joint configuration, which ends by itself; both halves must agree', () => {
+test('changing several voters uses a joint configuration, which ends once both halves agree', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   for (const id of [4, 5]) cluster.add(id);
@@ -179,7 +179,7 @@ test('a removed leader steps down when its removal is committed, and another tak
   assert.equal(cluster.status(1).role, 'follower', 'it does not campaign');
 });
 
-test('whoever alone has its own removal in the log may still lead, to finish it (thesis, figure 4.6)', () => {
+test('a member whose removal is only in its own log can still complete it (thesis, figure 4.6)', () => {
   const cluster = new TestCluster([1, 2]);
   cluster.elect(1);
   cluster.ticks(3);
@@ -211,7 +211,7 @@ test('an uncommitted change is rolled back with its entry, also across a restart
   assert.deepEqual(cluster.status(1).configuration.voters, [1, 2, 3]);
 });
 
-test('the lead is handed over without waiting; nothing is proposed meanwhile', () => {
+test('a leadership transfer needs no timeout, and proposals are refused meanwhile', () => {
   const cluster = new TestCluster([1, 2, 3], { learners: [4] });
   cluster.elect(1);
   assert.match(detail(cluster.core(1).transfer(1)), /is already the leader/);
@@ -224,7 +224,7 @@ test('the lead is handed over without waiting; nothing is proposed meanwhile', (
   assert.equal(cluster.leader(), 3);
 });
 
-test('an heir that is behind is brought up to date first; one that is gone is given up', () => {
+test('a leadership transfer first updates its target, and is abandoned if that is unreachable', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.cut = (m) => m.to === 3;
@@ -240,7 +240,7 @@ test('an heir that is behind is brought up to date first; one that is gone is gi
   assert.deepEqual(cluster.commands(3), ['a', 'b']);
 });
 
-test('a leader that gives up names an heir; a closed connection elects one within ticks', () => {
+test('a leader that steps down or is disconnected has a successor within ticks', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.core(1).stepDown();
@@ -255,7 +255,7 @@ test('a leader that gives up names an heir; a closed connection elects one withi
   cluster.ticksUntil(() => cluster.leader() !== 0, 'a leader', 12);
 });
 
-test('a connection that comes up is probed at once', () => {
+test('the leader probes a follower as soon as its connection is up', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.core(1).peer(2, false);

@@ -25,7 +25,7 @@ function ok(result: ChangeResult): Configuration {
 
 const three = configurationOf([1, 2, 3]);
 
-test('simple: one voter in, out, promoted, demoted; any number of learners', () => {
+test('a simple change adds, removes, promotes or demotes one voter, and may add several learners', () => {
   assert.deepEqual(ok(simpleChange(three, changes('v4 l5 l6'))), configurationOf([1, 2, 3, 4], [5, 6]));
   assert.deepEqual(ok(simpleChange(three, changes('r3'))), configurationOf([1, 2]));
   assert.deepEqual(ok(simpleChange(three, changes('l3'))), configurationOf([1, 2], [3]));
@@ -34,7 +34,7 @@ test('simple: one voter in, out, promoted, demoted; any number of learners', () 
   assert.deepEqual(ok(simpleChange(three, changes('v0 r9'))), three, 'nobody and strangers');
 });
 
-test('every illegal change is refused in its own words', () => {
+test('every illegal change is refused with a specific message', () => {
   const joint = ok(enterJoint(three, changes('v4'), true));
   const table: [ChangeResult, string][] = [
     [simpleChange(three, changes('v4 v5')), 'more than one voter changed without entering joint config'],
@@ -50,7 +50,7 @@ test('every illegal change is refused in its own words', () => {
   for (const [result, error] of table) assert.deepEqual(result, { ok: false, error });
 });
 
-test('joint: a demoted voter goes on voting in the outgoing half and is a learner only after it', () => {
+test('a demoted voter votes in the outgoing half until the joint configuration is left', () => {
   const joint = ok(enterJoint(three, changes('v4 l1 r2'), true));
   assert.deepEqual(joint, {
     voters: [3, 4],
@@ -62,7 +62,7 @@ test('joint: a demoted voter goes on voting in the outgoing half and is a learne
   assert.deepEqual(ok(leaveJoint(joint)), configurationOf([3, 4], [1]));
 });
 
-test('a plan is simple for one voter and joint for more', () => {
+test('a planned change is simple for one voter and joint for more', () => {
   assert.equal(ok(planChange(three, changes('v4 l5'))).voters_outgoing.length, 0);
   assert.deepEqual(ok(planChange(three, changes('v4 r1'))).voters_outgoing, [1, 2, 3]);
   assert.deepEqual(planChange(three, changes('r1 r2 r3')), { ok: false, error: 'removed all voters' });
@@ -73,7 +73,7 @@ const change = fc.record({
   id: fc.integer({ min: 1, max: 6 }),
 }) satisfies fc.Arbitrary<MemberChange>;
 
-test('into a joint configuration and out of it gives what a simple change gives; nobody is two things', () => {
+test('a joint change gives the same result as a simple one, and no member is both voter and learner', () => {
   fc.assert(
     fc.property(fc.array(fc.array(change, { maxLength: 3 }), { maxLength: 6 }), (rounds) => {
       let at = configurationOf([1, 2, 3], [4]);
@@ -100,7 +100,7 @@ test('into a joint configuration and out of it gives what a simple change gives;
   );
 });
 
-test('bytes that are no configuration are refused with the field that is wrong', () => {
+test('decoding an invalid configuration fails and names the wrong field', () => {
   const bytes = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
   assert.throws(() => decodeConfiguration(bytes(3)), /expected an object, got 3/);
   assert.throws(() => decodeConfiguration(bytes({ ...three, voters: [2, 1] })), /voters: .*rising.*\[2,1\]/);

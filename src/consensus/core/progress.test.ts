@@ -5,7 +5,7 @@ import { Progress } from './progress.ts';
 
 const window = { max_inflight: 3, max_inflight_bytes: 100 };
 
-test('probe: one append at a time, until an answer or a heartbeat', () => {
+test('in the probe state, the leader sends one append and waits for an answer or a heartbeat', () => {
   const progress = new Progress(2, 6, 0, window);
   assert.equal(progress.paused, false);
   progress.sent(7, 10, 0);
@@ -20,7 +20,7 @@ test('probe: one append at a time, until an answer or a heartbeat', () => {
   assert.equal(progress.state, 'replicate');
 });
 
-test('replicate: in flight by count and by bytes; an acknowledgement frees all before it', () => {
+test('in the replicate state, unacknowledged appends are limited by count and by bytes', () => {
   const progress = new Progress(2, 1, 0, window);
   progress.acknowledged(0);
   for (const last of [1, 2, 3]) progress.sent(last, 1, 0);
@@ -34,7 +34,7 @@ test('replicate: in flight by count and by bytes; an acknowledgement frees all b
   assert.equal(progress.match, 4);
 });
 
-test('replicate: a rejection means that one was lost; those out of date mean nothing', () => {
+test('a rejection ends the replicate state, unless the rejection is stale', () => {
   const progress = new Progress(2, 1, 0, window);
   progress.acknowledged(3);
   progress.sent(6, 1, 0);
@@ -44,7 +44,7 @@ test('replicate: a rejection means that one was lost; those out of date mean not
   assert.equal(progress.rejected(3, 0), false, 'it lost what it acknowledged: no storm of probes');
 });
 
-test('snapshot: paused until failed, acknowledged, or taken and then silent', () => {
+test('the snapshot state ends when the transfer fails or its acknowledgement is overdue', () => {
   const progress = new Progress(2, 5, 0, window);
   progress.awaitSnapshot(20);
   progress.resume();
@@ -62,7 +62,7 @@ test('snapshot: paused until failed, acknowledged, or taken and then silent', ()
   assert.deepEqual([progress.state, progress.next], ['probe', 21]);
 });
 
-test('a closed connection ends optimism', () => {
+test('a closed connection returns the follower to the probe state', () => {
   const progress = new Progress(2, 1, 0, window);
   progress.acknowledged(3);
   progress.sent(9, 1, 0);
@@ -70,7 +70,7 @@ test('a closed connection ends optimism', () => {
   assert.deepEqual([progress.state, progress.next, progress.paused], ['probe', 4, false]);
 });
 
-test('late rejections and acknowledgements in turn do not have window after window sent', () => {
+test('alternating late rejections and acknowledgements do not keep resending full windows', () => {
   const progress = new Progress(2, 1, 0, { max_inflight: 64, max_inflight_bytes: 1 << 20 });
   const fill = () => {
     let count = 0;

@@ -31,7 +31,7 @@ test('the index of a majority is the one found by counting', () => {
   );
 });
 
-test('joint: both halves, in either order; with itself and with nobody it is simple', () => {
+test('the index of a joint quorum is the lower of the indexes of its two halves', () => {
   fc.assert(
     fc.property(ids, ids, indexes, (a, b, of) => {
       const reached = (id: MemberId): number | undefined => of[id];
@@ -45,7 +45,7 @@ test('joint: both halves, in either order; with itself and with nobody it is sim
   );
 });
 
-test('an index below the committed one may fall without changing it', () => {
+test('the commit index does not change when a lower index falls', () => {
   fc.assert(
     fc.property(ids, ids, indexes, (a, b, of) => {
       const halves = { voters: a, voters_outgoing: b };
@@ -57,7 +57,7 @@ test('an index below the committed one may fall without changing it', () => {
   );
 });
 
-test('votes: won, pending and lost by the definition; joint symmetric, with itself simple', () => {
+test('a vote is won by a majority, and a joint vote only by majorities of both halves', () => {
   fc.assert(
     fc.property(ids, ids, votes, (a, b, of) => {
       const vote = (id: MemberId): boolean | undefined => of[id];

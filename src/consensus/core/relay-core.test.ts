@@ -52,7 +52,7 @@ const append = (to: number, from: number, entries: readonly Entry[], commit: num
   return { type: 'append', from, to, term: 1, ...place, entries, commit };
 };
 
-test('a relay sends what is committed and nothing else', () => {
+test('a relay sends only committed entries', () => {
   const relay = coreOf(4);
   const fed = (out: readonly Message[]) =>
     out.flatMap((m) => (m.type === 'append' ? [[m.to, m.prev_index, m.entries.length, m.commit]] : []));
@@ -63,7 +63,7 @@ test('a relay sends what is committed and nothing else', () => {
   assert.deepEqual(fed(said(relay, append(4, 1, [entry(3)], 2))), [[5, 0, 2, 2]]);
 });
 
-test('a relay passes heartbeats on, and reports the answers with the next', () => {
+test('a relay forwards heartbeats, and reports the answers in its next reply to the leader', () => {
   const relay = coreOf(4);
   const heartbeats = (out: readonly Message[]) =>
     out.flatMap((m) => (m.type === 'heartbeat' ? [[m.to, m.round, m.relay]] : []));
@@ -80,7 +80,7 @@ test('a relay passes heartbeats on, and reports the answers with the next', () =
   assert.deepEqual(heartbeats(said(relay, heartbeat(4, [], { round: 3 }))), []);
 });
 
-test('a relay that hears its leader no more feeds nobody', () => {
+test('a relay that gets no heartbeats from the leader stops sending to its children', () => {
   const relay = coreOf(4);
   said(relay, append(4, 1, [entry(1)], 0), heartbeat(4, [leaf(5)]));
   const ok = { from: 5, to: 4, term: 1, hint_index: 0, hint_term: 0 } as const;
@@ -93,7 +93,7 @@ test('a relay that hears its leader no more feeds nobody', () => {
   );
 });
 
-test('committed entries may come from anybody, word of the leader only to a learner, and neither to damaged storage', () => {
+test('voters accept relayed entries, learners also relayed heartbeats, and faulty members neither', () => {
   const relayed = (to: number): Message => heartbeat(to, [], { from: 4 });
   const entries = (to: number): Message => ({ ...append(to, 4, [entry(1)], 1), relayed: true }) as Message;
   const answers = (core: Core, m: Message) => said(core, m).map(({ type, to }) => [type, to]);
@@ -112,7 +112,7 @@ test('committed entries may come from anybody, word of the leader only to a lear
   assert.deepEqual(seen(damaged), [0, 0]);
 });
 
-test('a relay of an old term, or with an old round, is not answered', () => {
+test('a relayed heartbeat of an old term or an old round is not answered', () => {
   const learner = coreOf(5);
   assert.equal(said(learner, heartbeat(5, [], { from: 4, round: 7 })).length, 1);
   assert.deepEqual(said(learner, heartbeat(5, [], { from: 6, round: 7 })), []);
@@ -129,7 +129,7 @@ test('a relay of an old term, or with an old round, is not answered', () => {
   assert.equal(said(learner, first).length, 1);
 });
 
-test('a child that lacks what the relay has no more is left to the leader, and not reported', () => {
+test('a relay neither serves nor reports a child that needs entries which it has compacted', () => {
   const snapshot = { index: 5, term: 1, configuration };
   const hard_state = { term: 1, vote: 0, commit: 5 };
   const relay = createCore(testOptions(4), { hard_state, snapshot, entries: [], applied: 5 });
@@ -141,7 +141,7 @@ test('a child that lacks what the relay has no more is left to the leader, and n
   assert.ok(answer?.type === 'heartbeat-reply' && answer.reports === undefined);
 });
 
-test('what a relay sent and was lost is sent again after the answer to a heartbeat', () => {
+test('a relay repeats a lost append when the child answers a heartbeat', () => {
   const relay = coreOf(4);
   said(relay, append(4, 1, [entry(1)], 1), heartbeat(4, [leaf(5)]));
   const reply: Message = { type: 'heartbeat-reply', from: 5, to: 4, term: 1, round: 1 };
@@ -151,7 +151,7 @@ test('what a relay sent and was lost is sent again after the answer to a heartbe
   );
 });
 
-test('a learner that becomes a voter is fed by the leader at once, from where the reports ended', () => {
+test('a promoted learner gets entries directly from the leader, from its last reported index', () => {
   const cluster = new TestCluster([1, 2, 3], {
     learners: [4, 5, 6, 7],
     options: { relays: { over: 3, fan_out: 2 } },
@@ -180,7 +180,7 @@ test('a learner that becomes a voter is fed by the leader at once, from where th
 });
 
 for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) {
-  test(`relays over a network that loses, repeats and reorders, with crashes: all ends well (seed ${seed})`, () => {
+  test(`with relays, all logs converge despite an unreliable network and crashes (seed ${seed})`, () => {
     const learners = [4, 5, 6, 7, 8, 9, 10];
     const cluster = new TestCluster([1, 2, 3], {
       learners,
@@ -269,7 +269,7 @@ for (const level of [2, 3])
     cluster.ticksUntil(() => cluster.commands(learner).includes('news'), 'the learner has the entry');
   });
 
-test('when a relay needs a snapshot, the leader feeds those below it at once', () => {
+test('when a relay needs a snapshot, the leader sends entries to its children at once', () => {
   const cluster = new TestCluster([1, 2, 3], {
     learners: [4, 5, 6, 7],
     options: { relays: { over: 3, fan_out: 2 }, adaptive: () => true },

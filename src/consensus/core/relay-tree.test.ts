@@ -37,7 +37,7 @@ function check(tree: RelayTree, of: TreeView): void {
 const moved = (before: RelayTree, after: RelayTree) =>
   [...after].filter(([id, parent]) => before.get(id) !== parent).map(([id]) => id);
 
-test('cases, written as child<parent', () => {
+test('`nextTree` places learners evenly, and moves those whose parent is gone, lagging or cut off', () => {
   const text = (tree: RelayTree) => [...tree].map(([id, parent]) => `${id}<${parent}`).join(' ');
   const tree = (words: string): RelayTree =>
     new Map(
@@ -71,7 +71,7 @@ test('cases, written as child<parent', () => {
   for (const [what, before, of, expected] of cases) assert.equal(text(nextTree(before, of)), expected, what);
 });
 
-test('a thousand fit into three levels, evenly', () => {
+test('a thousand learners fit into a tree of three levels', () => {
   const of = view(upTo(1000));
   const tree = nextTree(none, of);
   check(tree, of);
@@ -79,7 +79,7 @@ test('a thousand fit into three levels, evenly', () => {
   assert.equal([...tree.values()].filter((parent) => parent === root).length, 16);
 });
 
-test('when one of a thousand dies only its children move', () => {
+test('when one of a thousand learners dies, only learners below it move', () => {
   const before = nextTree(none, view(upTo(1000)));
   for (const dead of [1, 16, 17, 200, 273, 999]) {
     const children = [...before].filter(([, parent]) => parent === dead).map(([id]) => id);
@@ -100,7 +100,7 @@ test('when one of a thousand dies only its children move', () => {
   }
 });
 
-test('property: whatever comes and goes, all that have room are placed, rightly, and nobody moves for nothing', () => {
+test('after any changes, the tree is valid and stable, and has every learner that fits', () => {
   const step = fc.record({
     gone: fc.uniqueArray(fc.integer({ min: 1, max: 60 }), { maxLength: 20 }),
     behind: fc.uniqueArray(fc.integer({ min: 1, max: 60 }), { maxLength: 6 }),
@@ -145,7 +145,7 @@ test('property: whatever comes and goes, all that have room are placed, rightly,
   );
 });
 
-test('a parent is told all that hangs below it', () => {
+test('`branchesBelow` returns the whole subtree of a relay', () => {
   const tree: RelayTree = new Map([
     [1, root],
     [2, 1],

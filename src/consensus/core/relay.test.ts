@@ -21,23 +21,23 @@ function run(name: SceneName, variant = 0) {
     });
 }
 
-test('sixty learners catch up through relays, and what the leader sends shrinks', run('cost'));
+test('sixty learners catch up through relays, which reduces the traffic of the leader', run('cost'));
 for (const seed of [1, 2, 3])
   test(
     `relays die one after the other, under load: all live learners keep up (seed ${seed})`,
     run('deaths', seed),
   );
 test('learners get entries in batches, and an entry that they wait for at once', run('batches'));
-test('another leader plants its own relays', run('leaders'));
-test('a cut between the leader and a relay takes nothing from those below it', run('cutFromLeader'));
-test('a relay that is behind loses those below it', run('behind'));
+test('a new leader builds its own relay tree', run('leaders'));
+test('the children of a relay keep up when it is cut off from the leader', run('cutFromLeader'));
+test('the children of a lagging relay get other parents', run('behind'));
 test('a relay may lag by two batches before it is replaced', run('slowRelay', 1));
 test('with long leases, a relay may lag for longer', run('slowRelay', 3));
-test('a cut from a relay to its child: the child gets another parent', run('cutFromChild', 0));
-test('a cut from a child to its relay: the child gets another parent', run('cutFromChild', 1));
-test('a cut between a relay and its child: the child gets another parent', run('cutFromChild', 2));
+test('a child gets another parent if its relay cannot send to it', run('cutFromChild', 0));
+test('a child gets another parent if it cannot send to its relay', run('cutFromChild', 1));
+test('a child gets another parent if the link to its relay is cut both ways', run('cutFromChild', 2));
 test(
-  'a learner that becomes a voter is fed by the leader from the change on, also in a joint one',
+  'a promoted learner gets entries directly from the leader, also in a joint configuration',
   run('promotion'),
 );
-test('a relay and a child that were gone for long catch up, by snapshot where they must', run('comeback'));
+test('a relay and a child catch up after a long absence, by snapshot if necessary', run('comeback'));

@@ -57,7 +57,7 @@ test('an append is acknowledged only after the sync, and committed entries are h
   assert.equal(core.ready(), null);
 });
 
-test('the core goes on while a sync is under way; a sync of replaced entries commits nothing', () => {
+test('the core keeps working during a sync, and a sync of replaced entries does not release them', () => {
   const core = open();
   core.step(append(1, 0, 0, entries(1, 1, 1, 1)));
   const first = core.ready() as Ready;
@@ -83,7 +83,7 @@ test('the core goes on while a sync is under way; a sync of replaced entries com
   );
 });
 
-test('a follower rejects what does not fit, with a hint that skips whole terms', () => {
+test('a follower rejects an append that does not match its log, with a hint that skips whole terms', () => {
   const core = open({ hard_state: { term: 5, vote: 0, commit: 0 }, entries: entries(1, 1, 1, 4, 4, 4) });
   core.step(append(6, 9, 6, []));
   assert.deepEqual(replies(core.ready()), [[false, 9, 5, 4]]);
@@ -91,7 +91,7 @@ test('a follower rejects what does not fit, with a hint that skips whole terms',
   assert.deepEqual(replies(core.ready()), [[false, 5, 2, 1]]);
 });
 
-test('an append out of date neither shortens the log nor takes back what is committed', () => {
+test('a stale append neither shortens the log nor lowers the commit index', () => {
   const core = open();
   core.step(append(1, 0, 0, entries(1, 1, 1, 1), 3));
   core.step(append(1, 0, 0, entries(1, 1), 1));
@@ -102,7 +102,7 @@ test('an append out of date neither shortens the log nor takes back what is comm
   assert.deepEqual(replies(core.ready()).at(-1), [true, 4, 0, 0]);
 });
 
-test('an append that contradicts the committed prefix, or has a hole, ends the member', () => {
+test('an append that contradicts committed entries, or has a gap, is a fatal error', () => {
   const core = open();
   core.step(append(1, 0, 0, entries(1, 1, 1), 2));
   assert.throws(() => core.step(append(2, 0, 0, entries(1, 2))), InvariantError);
@@ -110,7 +110,7 @@ test('an append that contradicts the committed prefix, or has a hole, ends the m
   assert.throws(() => core.step(append(2, 2, 1, entries(3, 3))), InvariantError);
 });
 
-test('a commit index is taken only as far as the append proves agreement', () => {
+test('a follower commits only as far as the append proves that the logs match', () => {
   const core = open({ hard_state: { term: 1, vote: 0, commit: 0 }, entries: entries(1, 1, 1, 1) });
   core.step(append(2, 1, 1, [], 9));
   assert.equal(core.status().commit, 1);
@@ -156,7 +156,7 @@ function answer(more: Partial<Extract<Message, { type: 'append-reply' }>>): Mess
   return { type: 'append-reply', ...blank, ...more };
 }
 
-test('entries of earlier terms are committed only through one of the own term (thesis, figure 3.7)', () => {
+test('entries of earlier terms are committed only by one of the current term (thesis, figure 3.7)', () => {
   const core = leading(entries(1, 2, 4));
   core.step(answer({ index: 2 }));
   assert.equal(core.status().commit, 0, 'a majority has them, but they may still be replaced');
@@ -174,7 +174,7 @@ test('after a rejection the leader goes back by whole terms, not entry by entry'
   assert.equal(sent?.type === 'append' && sent.prev_index, 1);
 });
 
-test('the leader backs off by terms and repairs a follower that parted from it', () => {
+test('the leader repairs a diverged log of a follower with few rejections', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.cut = (m) => m.from === 1 || m.to === 1;
@@ -192,7 +192,7 @@ test('the leader backs off by terms and repairs a follower that parted from it',
   assert.ok(probes <= 4, `${probes} rejections for one term`);
 });
 
-test('the window bounds what is in flight; the rest follows the acknowledgements', () => {
+test('the window limits the appends in flight, and acknowledgements release the rest', () => {
   const cluster = new TestCluster([1, 2]);
   cluster.elect(1);
   cluster.ticks(3);
@@ -207,7 +207,7 @@ test('the window bounds what is in flight; the rest follows the acknowledgements
   assert.equal(cluster.commands(2).length, 100);
 });
 
-test('a full leader answers busy and changes nothing; one large proposal alone gets through', () => {
+test('a leader with too many uncommitted bytes answers busy, but accepts a single large proposal', () => {
   const cluster = new TestCluster([1, 2], { options: { max_uncommitted_bytes: 10 } });
   cluster.elect(1);
   cluster.ticks(3);
@@ -224,7 +224,7 @@ test('a full leader answers busy and changes nothing; one large proposal alone g
   assert.ok(!elsewhere.ok && elsewhere.reason === 'not-leader');
 });
 
-test('a follower that the log no longer reaches gets a snapshot, then the rest', () => {
+test('a follower that needs compacted entries gets a snapshot, and then the later entries', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.cut = (m) => m.to === 3;
@@ -243,7 +243,7 @@ test('a follower that the log no longer reaches gets a snapshot, then the rest',
   assert.equal(cluster.commands(3).length, 21);
 });
 
-test('nothing is sent to a follower that awaits a snapshot; after a failure it is offered again', () => {
+test('a follower that awaits a snapshot gets no appends, and a failed snapshot is offered again', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.cut = (m) => m.to === 3;
@@ -263,7 +263,7 @@ test('nothing is sent to a follower that awaits a snapshot; after a failure it i
   cluster.ticksUntil(() => cluster.commands(3).length === 20, 'caught up');
 });
 
-test('an installed snapshot that the log has passed is ignored; one of a term unheard of brings the term', () => {
+test('a stale snapshot is ignored, and a snapshot of a newer term raises the term of the member', () => {
   const configuration = configurationOf([1, 2, 3]);
   const core = open();
   core.step(append(1, 0, 0, entries(1, 1, 1), 2));

@@ -21,7 +21,7 @@ import { test } from 'node:test';
 import { TestCluster } from '../testing/cluster.ts';
 import { between, campaign, diskOf, noHeartbeat, recorded, seat } from '../testing/scene.ts';
 
-test('the first election, word for word', () => {
+test('the first election exchanges exactly the expected messages', () => {
   const cluster = new TestCluster([1, 2, 3]);
   const said = recorded(cluster);
   campaign(cluster, 1);
@@ -44,7 +44,7 @@ test('the first election, word for word', () => {
   }
 });
 
-test('two ask in one term: one is elected, the other follows', () => {
+test('if two members campaign in the same term, one is elected and the other follows it', () => {
   const cluster = new TestCluster([1, 2, 3]);
   // `timeout-now` makes both campaign at once and skips the pre-vote, which would break the tie.
   for (const id of [1, 2]) cluster.core(id).step({ type: 'timeout-now', from: 3, to: id, term: 0 });
@@ -54,7 +54,7 @@ test('two ask in one term: one is elected, the other follows', () => {
   assert.deepEqual([cluster.leader(), cluster.status(2).role, cluster.status(2).leader], [1, 'follower', 1]);
 });
 
-test('a member whose log is behind costs nobody a term', () => {
+test('a member with an outdated log cannot raise the term', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.settle();
@@ -80,7 +80,7 @@ test('a member whose log is behind costs nobody a term', () => {
   assert.deepEqual([cluster.leader(), cluster.status(2).term], [2, 2]);
 });
 
-test('while a leader is heard, no pre-vote succeeds; once a majority misses it, one does at once', () => {
+test('a pre-vote fails while the leader is reachable, and succeeds once a majority has lost it', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.ticks(2);
@@ -110,7 +110,7 @@ test('only voters keep a leader in office, learners do not', () => {
   assert.notEqual(cluster.status(1).role, 'leader');
 });
 
-test('one voter of two is enough to keep a leader in office', () => {
+test('one of the two other voters is enough to keep a leader in office', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.cut = (m) => m.from === 3 || m.to === 3;
@@ -118,7 +118,7 @@ test('one voter of two is enough to keep a leader in office', () => {
   assert.deepEqual([cluster.leader(), cluster.status(1).term], [1, 1]);
 });
 
-test('a learner that is a voter already and has not heard of it votes', () => {
+test('a promoted learner votes even before it learns of its promotion', () => {
   const cluster = new TestCluster([1, 2], { learners: [3] });
   cluster.elect(1);
   cluster.ticks(2);
@@ -137,7 +137,7 @@ test('a learner that is a voter already and has not heard of it votes', () => {
   );
 });
 
-test('a single voter: asks nobody, commits what is on its disk, and only that', () => {
+test('a single voter elects itself without messages, and commits only what is on its disk', () => {
   const cluster = new TestCluster([1]);
   const said = recorded(cluster);
   cluster.ticks(1);
@@ -155,7 +155,7 @@ test('a single voter: asks nobody, commits what is on its disk, and only that', 
   assert.deepEqual(said, []);
 });
 
-test('whoever the leader tells to campaign is elected although all hear the leader', () => {
+test('the target of a leadership transfer is elected although the leader is reachable', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.ticks(2);
@@ -171,7 +171,7 @@ test('whoever the leader tells to campaign is elected although all hear the lead
   ]);
 });
 
-test('a member that lost only the link to the leader is not elected, whatever its log; the leader sees nothing of it', () => {
+test('a member that has lost only its link to the leader is not elected, even with a current log', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.ticks(2);

@@ -33,7 +33,7 @@ function trio(more: ConstructorParameters<typeof TestCluster>[1] = {}): TestClus
   return cluster;
 }
 
-test('a leader makes every log its own, whatever was in it (Raft paper, figure 7)', () => {
+test('a leader makes the log of every follower equal to its own (Raft paper, figure 7)', () => {
   const cluster = new TestCluster([1, 2, 3, 4, 5, 6, 7]);
   const logs = new Map<number, number[]>([
     [1, [1, 1, 1, 4, 4, 5, 5, 6, 6, 6]],
@@ -63,7 +63,7 @@ test('a leader makes every log its own, whatever was in it (Raft paper, figure 7
   for (const [id, times] of rejected) assert.ok(times <= 2, `${times} rejections by ${id}`);
 });
 
-test('a full window stays full until an answer; one lost in it is found by the next heartbeat', () => {
+test('a full window stays full until an answer arrives, and a heartbeat detects lost appends', () => {
   const cluster = trio();
   cluster.cut = (m) => m.to === 3 && isAppend(m);
   let appends: number[] = [];
@@ -90,7 +90,7 @@ test('a full window stays full until an answer; one lost in it is found by the n
   assert.equal(cluster.commands(3).length, 20);
 });
 
-test('after an interruption a heartbeat is enough to replicate again', () => {
+test('one heartbeat is enough to resume replication after an interruption', () => {
   const cluster = trio();
   // The transport reports that the link to member 2 is down, and never reports its return. No entry was lost,
   // and there are no new entries.
@@ -111,7 +111,7 @@ test('after an interruption a heartbeat is enough to replicate again', () => {
   assert.equal(flow(cluster, 1, 2), 'replicate 1');
 });
 
-test('the answer to a heartbeat vouches only for what was sent before that heartbeat', () => {
+test('the answer to a heartbeat does not make the leader repeat an append that it sent later', () => {
   const cluster = new TestCluster([1, 2, 3]);
   const said = recorded(cluster, (m) => m.to === 2 && m.type === 'append' && m.entries.length > 0);
   cluster.elect(1);
@@ -206,7 +206,7 @@ function has(index: number): Message {
   return { type: 'append-reply', from: 3, to: 1, term: 1, ok: true, index, hint_index: 0, hint_term: 0 };
 }
 
-test('an acknowledgement ends the wait for a snapshot, no report is needed', () => {
+test("an acknowledgement of the snapshot's index ends the leader's wait for the snapshot", () => {
   const { cluster, image } = awaiting(0);
   cluster.core(1).step(has(image - 1));
   assert.equal(flow(cluster, 1, 3), `snapshot ${image - 1}`, 'the log does not reach it');
@@ -214,7 +214,7 @@ test('an acknowledgement ends the wait for a snapshot, no report is needed', () 
   assert.equal(flow(cluster, 1, 3), `replicate ${image}`);
 });
 
-test('one that is behind the snapshot ends it too, if the log reaches it', () => {
+test("an acknowledgement below the snapshot's index ends the wait if the leader has the next entry", () => {
   const { cluster, image } = awaiting(4);
   cluster.core(1).step(has(image - 5));
   assert.equal(flow(cluster, 1, 3), `snapshot ${image - 5}`);
@@ -225,7 +225,7 @@ test('one that is behind the snapshot ends it too, if the log reaches it', () =>
   assert.ok(said[0]?.startsWith(`1>3 t1 after ${image - 4}/1 [${image - 3}/1`), `${said[0]}`);
 });
 
-test('a report that the snapshot was taken is no acknowledgement: nothing is committed by it', () => {
+test('a report that a snapshot was delivered does not count as an acknowledgement', () => {
   const { cluster, image } = awaiting(0);
   cluster.core(1).snapshotSent(3, true);
   assert.equal(flow(cluster, 1, 3), 'snapshot 1');

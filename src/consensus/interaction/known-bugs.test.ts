@@ -14,12 +14,12 @@
  *   campaigning.
  * - The former leader's pre-vote is refused, so two live members of three never elect a leader: a leader that
  *   has stepped down is elected again by a member that still follows it.
- * - A reply does not say whether it answers a vote or a pre-vote: see ../core/election.test.ts, "an answer
- *   says whether it answers a pre-vote …".
- * - A refusal from a higher term is ignored: see ../core/election.test.ts, "a refusal of a pre-vote from a
- *   higher term …" and "a member that comes back …".
+ * - A reply does not say whether it answers a vote or a pre-vote: see ../core/election.test.ts, "a granted
+ *   pre-vote is not counted as a vote".
+ * - A refusal from a higher term is ignored: see ../core/election.test.ts, "a pre-candidate adopts the
+ *   higher term …" and "a member that returns with a higher term …".
  * - A read index is served before an entry of the leader's term is committed: see ../core/leadership.test.ts,
- *   "no read before an entry of the own term …".
+ *   "a leader accepts no read before …".
  * - A pending read survives the loss of leadership and is confirmed in a later term: the read fails, even if
  *   the same member is elected again.
  * - Non-voters confirm a read: learners do not count, and a joint configuration needs both majorities.
@@ -29,7 +29,7 @@
  *   answers a later message or an entry that it lacks is committed.
  * - Partial connectivity causes an election loop: see ./partial-connectivity.test.ts and, for connections
  *   that close, ./replica-known-bugs.test.ts.
- * - A truncation races with a write in progress: see ./storage.test.ts, "entries replaced and put back …".
+ * - A truncation races with a write in progress: see ./storage.test.ts, "entries that are replaced …".
  * - A single voter answers before its disk write is done: see ./elections.test.ts, "a single voter …".
  * - A paused process continues with outdated state, a new leader acts before it has applied earlier entries,
  *   or a leader cannot write: see ./replica-known-bugs.test.ts.
@@ -54,7 +54,7 @@ function only(group: readonly MemberId[]): (m: Message) => boolean {
   return (m) => !group.includes(m.from) || !group.includes(m.to);
 }
 
-test('a change begun in an earlier term and one of this term never commit side by side', () => {
+test('overlapping membership changes from two terms never both commit', () => {
   const cluster = led([1, 2, 3, 4]);
   cluster.add(5);
   // In term 1, leader 1 adds member 5, but the change reaches only member 5.
@@ -114,7 +114,7 @@ test('an uncommitted configuration is rolled back to that of the snapshot', () =
   assert.deepEqual(cluster.status(1).configuration, configurationOf([1, 2, 3]));
 });
 
-test('a configuration counts from its append on, for votes too', () => {
+test('a configuration takes effect when it is appended, also for elections', () => {
   const cluster = led([1, 2, 3]);
   for (const id of [4, 5]) cluster.add(id);
   cluster.cut = (m) => m.type === 'append-reply';
@@ -132,7 +132,7 @@ test('a configuration counts from its append on, for votes too', () => {
   cluster.ticksUntil(() => cluster.leader() !== 0, 'a majority of both');
 });
 
-test('a pre-vote in between frees no vote', () => {
+test('a pre-vote does not let a member vote twice in a term', () => {
   const cluster = led([1, 2, 3]);
   const { term } = cluster.status(3);
   const log = { last_index: 9, last_term: term, transfer: false };
@@ -149,7 +149,7 @@ test('a pre-vote in between frees no vote', () => {
   assert.equal(cluster.member(3).hard_state.vote, 2);
 });
 
-test('one who asks and cannot win keeps nobody from campaigning', () => {
+test('pre-votes of a member that cannot win do not keep others from campaigning', () => {
   // This value of `random` makes every election timeout 19 ticks long.
   const cluster = new TestCluster([1, 2, 3], { options: { random: () => 0.9 } });
   cluster.elect(1);
@@ -173,7 +173,7 @@ test('one who asks and cannot win keeps nobody from campaigning', () => {
   assert.deepEqual([cluster.leader(), cluster.status(3).term], [3, 2]);
 });
 
-test('a leader that lost touch and stepped down is elected again by one who still follows it', () => {
+test('a leader that has stepped down is elected again by a member that still follows it', () => {
   const cluster = led([1, 2, 3]);
   cluster.crash(3);
   // Member 2 still receives messages from the leader, but the leader receives none.
@@ -186,7 +186,7 @@ test('a leader that lost touch and stepped down is elected again by one who stil
   assert.deepEqual([cluster.leader(), cluster.status(2).leader], [1, 1]);
 });
 
-test('a read ends with the lead in which it was asked, also when the same member leads again', () => {
+test('a pending read fails when the leadership is lost, even if the same member is elected again', () => {
   const cluster = led([1, 2, 3]);
   cluster.cut = (m) => m.type === 'heartbeat-reply';
   assert.equal(cluster.core(1).requestRead(7), true);
@@ -213,7 +213,7 @@ test('a read ends with the lead in which it was asked, also when the same member
   assert.deepEqual([cluster.member(1).reads, cluster.member(1).reads_failed], [[], [7]]);
 });
 
-test('learners confirm no read', () => {
+test('learners do not count towards confirming a read', () => {
   const cluster = led([1, 2, 3], [4, 5]);
   cluster.cut = (m) => m.type === 'heartbeat-reply' && m.from < 4;
   assert.equal(cluster.core(1).requestRead(1), true);
@@ -251,7 +251,7 @@ test('in a joint configuration both halves must confirm a read', () => {
   }
 });
 
-test('from the moment the heir is told, the age of the quorum promises nothing', () => {
+test('a leader reports no recent quorum once it has told the transfer target to campaign', () => {
   const cluster = led([1, 2, 3]);
   cluster.cut = (m) => m.to === 3;
   cluster.propose(1, 'a');
@@ -289,7 +289,7 @@ function givenUp(lost: (m: Message) => boolean): { cluster: TestCluster; late: r
   return { cluster, late };
 }
 
-test('nor when the transfer was given up, until the heir has answered something later', () => {
+test('after an abandoned transfer, the leader reports no recent quorum while the target can win', () => {
   // All later appends are dropped. Otherwise member 3 would have an outdated log and lose the election.
   const { cluster, late } = givenUp((m) => m.type === 'append');
   assert.equal(cluster.core(1).quorumAgeTicks(), no_quorum_round, '2 answers every round');
@@ -302,7 +302,7 @@ test('nor when the transfer was given up, until the heir has answered something 
   assert.equal(cluster.core(1).quorumAgeTicks(), no_quorum_round, 'member 3 leads');
 });
 
-test('… which it does when the order to campaign was lost', () => {
+test('after an abandoned transfer, the quorum is recent again once the target answers a later round', () => {
   const { cluster } = givenUp((m) => m.type === 'append');
   cluster.cut = (m) => m.type === 'append';
   assert.equal(cluster.core(1).quorumAgeTicks(), no_quorum_round);
@@ -310,7 +310,7 @@ test('… which it does when the order to campaign was lost', () => {
   assert.ok(cluster.core(1).quorumAgeTicks() <= 2, 'it stayed in this term');
 });
 
-test('an heir that is gone for good costs the lead no trust for long: an entry that it lacks is committed', () => {
+test('after an abandoned transfer, the quorum is recent once an entry commits without the target', () => {
   const { cluster, late } = givenUp(() => false);
   assert.ok(cluster.core(1).quorumAgeTicks() <= 2, 'although 3 has answered nothing');
   // That is safe: when member 3 resumes and campaigns, member 2 refuses its vote.
@@ -321,7 +321,7 @@ test('an heir that is gone for good costs the lead no trust for long: an entry t
   assert.deepEqual([said, cluster.status(3).role], [['2>3 t2 vote no'], 'candidate']);
 });
 
-test('of two heirs, one after the other, neither is forgotten', () => {
+test('a second leadership transfer does not make the leader forget the target of the first', () => {
   const cluster = led([1, 2, 3, 4, 5]);
   const appended = (m: Message): boolean => m.type === 'append' && m.to > 3;
   cluster.cut = (m) => m.to === 3 || m.type === 'timeout-now' || appended(m);

@@ -36,7 +36,7 @@ function closed(cluster: TestCluster, id: MemberId, leader: MemberId): void {
   cluster.core(id).leaderLost(leader, campaignDelay(configuration, id, leader));
 }
 
-test('a closed connection starts a pre-vote at once, and while the others hear the leader that is all', () => {
+test('a closed connection starts a pre-vote at once, which fails while the others reach the leader', () => {
   const cluster = led([1, 2, 3]);
   cluster.cut = (m) => between(m, 1, 2);
   const said = recorded(cluster, noHeartbeat);
@@ -59,7 +59,7 @@ test('a closed connection starts a pre-vote at once, and while the others hear t
   assert.deepEqual([cluster.status(2).role, cluster.status(2).leader], ['follower', 1]);
 });
 
-test('a follower that forgot the leader follows it again at its next word', () => {
+test('a follower that forgot the leader follows it again at its next heartbeat', () => {
   const cluster = led([1, 2, 3]);
   const said = recorded(cluster, noHeartbeat);
   cluster.core(3).leaderLost(1, 2 * heartbeat_ticks);
@@ -70,7 +70,7 @@ test('a follower that forgot the leader follows it again at its next word', () =
   assert.deepEqual(said, [], 'its campaign was called off');
 });
 
-test('nobody else forgets by being told to: the leader itself, a candidate, who follows another', () => {
+test('`leaderLost` has no effect on the leader, a candidate, or the follower of another leader', () => {
   const cluster = led([1, 2, 3]);
   cluster.core(1).leaderLost(1, 0);
   assert.deepEqual([cluster.status(1).role, cluster.status(1).leader], ['leader', 1]);
@@ -96,7 +96,7 @@ test('a learner that lost its connection asks for no votes', () => {
   assert.equal(cluster.status(3).leader, 1);
 });
 
-test('a majority that forgot elects at once, word for word, and the old leader goes when it hears of it', () => {
+test('a majority that has lost the leader elects a new one at once, and the old leader follows later', () => {
   const cluster = led([1, 2, 3]);
   cluster.cut = (m) => m.to === 1;
   const said = recorded(cluster, (m) => m.from !== 1);
@@ -117,7 +117,7 @@ test('a majority that forgot elects at once, word for word, and the old leader g
   assert.deepEqual([cluster.status(1).role, cluster.status(1).leader], ['follower', 2]);
 });
 
-test('the first by number goes first, each of the others a pre-vote and a vote later', () => {
+test('voters campaign in the order of their member IDs, two ticks apart', () => {
   const five = configurationOf([1, 2, 3, 4, 5]);
   const delays = (leader: MemberId): number[] =>
     five.voters.filter((id) => id !== leader).map((id) => campaignDelay(five, id, leader));
@@ -180,7 +180,7 @@ function durations(voters: readonly MemberId[], hop_ticks: number, staggered: bo
   return ticks.sort((a, b) => a - b);
 }
 
-test('all see the leader die at once: one leads after four messages, never a split, while a message takes less than the stagger', () => {
+test('if messages are faster than the stagger, a dead leader is replaced after four message delays', () => {
   for (const [hop_ticks, expected] of [
     [0, 0],
     [1, 4],
@@ -195,7 +195,7 @@ test('all see the leader die at once: one leads after four messages, never a spl
   }
 });
 
-test('slower than the stagger the vote may be split, but not for ever: bounds in election timeouts', () => {
+test('if messages are slower than the stagger, a leader is elected within two election timeouts', () => {
   for (const [hop_ticks, usual, at_most] of [
     [2, 1, 1],
     [4, 1.5, 2],
@@ -209,7 +209,7 @@ test('slower than the stagger the vote may be split, but not for ever: bounds in
   }
 });
 
-test('slower than the stagger most votes of three are not split: the higher number stands back for the lower', () => {
+test('if messages are slower than the stagger, three voters split at most half their elections', () => {
   for (const hop_ticks of [2, 3]) {
     const ticks = durations([1, 2, 3], hop_ticks, true);
     // An election without a split takes four messages: a pre-vote, a vote, and the replies to both.
@@ -218,7 +218,7 @@ test('slower than the stagger most votes of three are not split: the higher numb
   }
 });
 
-test('standing back for one that cannot win costs little: it reaches nobody else, and asks again and again', () => {
+test('yielding to a candidate that reaches no majority delays an election by at most two timeouts', () => {
   for (const hop_ticks of [0, 1, 2, 4]) {
     for (let seed = 1; seed <= seeds; seed++) {
       const unreached = ({ from, to }: Message): boolean => [from, to].includes(2) && ![from, to].includes(3);
@@ -228,7 +228,7 @@ test('standing back for one that cannot win costs little: it reaches nobody else
   }
 });
 
-test('even if nothing but chance told them apart, one leads within two election timeouts', () => {
+test('without the stagger, a leader is still elected within two election timeouts', () => {
   for (const hop_ticks of [0, 1]) {
     for (const voters of sizes) {
       const ticks = durations(voters, hop_ticks, false);
@@ -237,7 +237,7 @@ test('even if nothing but chance told them apart, one leads within two election 
   }
 });
 
-test('those that cannot win do not keep the one that can from winning: the first by number is behind', () => {
+test('voters with outdated logs that campaign first do not keep an up-to-date voter from winning', () => {
   const cluster = led([1, 2, 3, 4, 5]);
   cluster.cut = (m) => m.to === 2 || m.to === 3;
   cluster.propose(1, 'a');
@@ -257,7 +257,7 @@ test('those that cannot win do not keep the one that can from winning: the first
  * within ticks when their connections close, which is worth more than such a lease. Therefore no read, grant
  * or commit may depend on the age of the quorum.
  */
-test('a quorum younger than an election timeout is no lease: another may lead; the old leader can commit and confirm nothing', () => {
+test('a replaced leader can neither commit nor confirm a read, even if its quorum is recent', () => {
   const cluster = led([1, 2, 3]);
   cluster.cut = (m) => m.from === 1 || m.to === 1;
   for (const id of [2, 3]) closed(cluster, id, 1);

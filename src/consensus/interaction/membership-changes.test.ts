@@ -64,7 +64,7 @@ function led(voters: readonly MemberId[]): TestCluster {
   return cluster;
 }
 
-test('one voter more: from nothing, by snapshot and log, and it counts from the append on', () => {
+test('a new, empty voter catches up by snapshot and log, and counts once the change is appended', () => {
   const cluster = led([1]);
   for (const text of ['a', 'b']) cluster.propose(1, text);
   cluster.settle();
@@ -87,7 +87,7 @@ test('one voter more: from nothing, by snapshot and log, and it counts from the 
   assert.equal(flow(cluster, 1, 2), 'replicate 4');
 });
 
-test('no configuration of ours is joint for longer than it must be', () => {
+test('only a change of several voters is joint, and it is then left automatically', () => {
   const three = configurationOf([1, 2, 3]);
   const plans: [MemberChange[], joint: boolean][] = [
     [[add(4)], false],
@@ -103,7 +103,7 @@ test('no configuration of ours is joint for longer than it must be', () => {
   }
 });
 
-test('two voters more, then less: two config entries each, the second written by the leader itself', () => {
+test('adding or removing two voters takes two config entries, and the leader appends the second', () => {
   const cluster = led([1]);
   for (const id of [2, 3]) cluster.add(id);
   const before = cluster.status(1).last_index;
@@ -122,7 +122,7 @@ test('two voters more, then less: two config entries each, the second written by
   assert.deepEqual(cluster.status(1).configuration, configurationOf([1]));
 });
 
-test('while joint, nothing else is changed, not even by a new leader', () => {
+test('other changes are refused during a joint configuration, also by a new leader', () => {
   const cluster = led([1, 2, 3]);
   for (const id of [4, 5]) cluster.add(id);
   // All members receive the joint entry, but the acknowledgements of the old voters do not reach the leader.
@@ -166,7 +166,7 @@ test('a second change is refused until the first is applied, and leaves no trace
   accepted(cluster, 1, [add(3)]);
 });
 
-test('a leader that removes itself counts for nothing in that, and serves until it is done', () => {
+test('a leader that removes itself does not count towards the quorum, but leads until the commit', () => {
   const cluster = led([1, 2, 3]);
   cluster.cut = (m) => m.from === 3 && m.to === 1 && m.type === 'append-reply';
   accepted(cluster, 1, [remove(1)]);
@@ -182,7 +182,7 @@ test('a leader that removes itself counts for nothing in that, and serves until 
   cluster.ticksUntil(() => cluster.leader() > 1, 'another leads');
 });
 
-test('what was proposed behind the removal of the leader is not lost', () => {
+test('entries proposed after the removal of the leader are not lost', () => {
   const cluster = led([1, 2, 3]);
   accepted(cluster, 1, [remove(1)]);
   for (const text of ['a', 'b']) cluster.propose(1, text);
@@ -195,7 +195,7 @@ test('what was proposed behind the removal of the leader is not lost', () => {
   assert.deepEqual(cluster.status(2).configuration, configurationOf([2, 3]));
 });
 
-test('a leader that replaces itself leads to the end of the change, and goes', () => {
+test('a leader that replaces itself completes the change and then steps down', () => {
   const cluster = led([1, 2, 3]);
   cluster.add(4);
   const before = cluster.status(1).last_index;
@@ -215,7 +215,7 @@ test('a leader that replaces itself leads to the end of the change, and goes', (
   assert.deepEqual([cluster.leader(), cluster.status(next).term], [next, term]);
 });
 
-test('the lead is handed to the newcomer in the middle of the change', () => {
+test('the leadership can be transferred to a new voter during the joint configuration', () => {
   const cluster = led([1, 2, 3]);
   cluster.add(4);
   // Member 4 catches up. The old voters' acknowledgements are dropped, so the configuration stays joint.

@@ -9,7 +9,7 @@ import { TestCluster } from '../testing/cluster.ts';
 import { between } from '../testing/scene.ts';
 import type { Message } from '../types.ts';
 
-test('A and B cannot hear each other, C hears both: the leader stays, whoever it is', () => {
+test('the leader stays when the link between any two of three members is cut', () => {
   for (const leader of [1, 2, 3]) {
     const cluster = new TestCluster([1, 2, 3]);
     cluster.elect(leader);
@@ -24,7 +24,7 @@ test('A and B cannot hear each other, C hears both: the leader stays, whoever it
   }
 });
 
-test('five of which no two neighbours in a ring hear each other: one leads, and stays', () => {
+test('five members that each reach only two others elect a stable leader', () => {
   const cluster = new TestCluster([1, 2, 3, 4, 5]);
   cluster.cut = (m) => [1, 4].includes(Math.abs(m.from - m.to));
   // Each member reaches two others, so together with itself it has a bare majority.
@@ -36,7 +36,7 @@ test('five of which no two neighbours in a ring hear each other: one leads, and 
   assert.deepEqual([cluster.leader(), cluster.status(leader).term], [leader, term]);
 });
 
-test('the leader of a star goes, and the others, who hear nobody else, do not raise a term', () => {
+test('members that reach only the leader do not raise their terms when it crashes', () => {
   const cluster = new TestCluster([1, 2, 3, 4, 5]);
   cluster.elect(1);
   cluster.ticks(2);
@@ -53,7 +53,7 @@ test('the leader of a star goes, and the others, who hear nobody else, do not ra
   cluster.ticksUntil(() => cluster.leader() !== 0, 'the middle is back');
 });
 
-test('a leader that is deaf gives up, one that is mute is replaced: each within two election timeouts', () => {
+test('a leader that cannot receive, or cannot send, steps down and gets a stable successor', () => {
   for (const deaf of [true, false]) {
     const cluster = new TestCluster([1, 2, 3]);
     cluster.elect(1);
@@ -69,7 +69,7 @@ test('a leader that is deaf gives up, one that is mute is replaced: each within 
   }
 });
 
-test('who has lost only its link to the leader learns from the others what is committed, and disturbs nobody', () => {
+test('a member that has lost only its link to the leader gets committed entries from the others', () => {
   // The affected member is a voter (3) or a learner (4). Its link to the leader is cut in both directions or,
   // with `mute`, only from the leader.
   for (const away of [3, 4]) {
@@ -92,7 +92,7 @@ test('who has lost only its link to the leader learns from the others what is co
   }
 });
 
-test('heartbeats that come late, of a leader that has given up, hold up no election', () => {
+test('late heartbeats of a leader that has stepped down do not delay the election', () => {
   const cluster = new TestCluster([1, 2, 3, 4, 5]);
   cluster.elect(1);
   cluster.ticks(2);

@@ -3,7 +3,7 @@
  * paused processes, disks and closed connections. Each item names a bug and says what is checked.
  *
  * - Stale reads after a process was paused: a leader that resumes after its successor was elected answers
- *   neither pending nor new reads. See also ../replica/replica.test.ts, "a leader that stood still …". A
+ *   neither pending nor new reads. See also ../replica/replica.test.ts, "a leader that was paused …". A
  *   pause shorter than an election timeout has no effect.
  * - A read index is served before an entry of the leader's term is committed: a new leader answers no read
  *   until its first entry is committed.
@@ -47,7 +47,7 @@ function view(c: Cluster): string[] {
   });
 }
 
-test('a process that wakes up after a successor was elected answers no read, old or new', async () => {
+test('a paused leader that resumes after its successor was elected answers no read', async () => {
   const c = await Cluster.of(3);
   await c.propose(1, 'a');
   const old = c.member(1);
@@ -69,7 +69,7 @@ test('a process that wakes up after a successor was elected answers no read, old
   await c.end();
 });
 
-test('a pause shorter than an election timeout costs nothing', async () => {
+test('a leader that is paused for less than an election timeout stays leader', async () => {
   const c = await Cluster.of(3);
   await c.propose(1, 'a');
   const { term } = c.replica(1).status();
@@ -99,7 +99,7 @@ test('a new leader answers no read before its first entry is committed', async (
   await c.end();
 });
 
-test('`established` comes after everything that was committed before', async () => {
+test('a leader is `established` only after it has applied all earlier commits', async () => {
   const c = await Cluster.of(3);
   const values = Array.from({ length: 1500 }, (_, i) => `${i}`);
   await c.wait(Promise.all(values.map((value) => c.replica(1).propose(bytes(value)))));
@@ -121,7 +121,7 @@ test('`established` comes after everything that was committed before', async () 
   await c.end();
 });
 
-test('a disk that never answers costs the lead, once; and no term after that', async () => {
+test('a leader with a hung disk is replaced, and causes no further elections', async () => {
   const c = await Cluster.of(3);
   await c.propose(1, 'a');
   c.member(1).disk.faults = {
@@ -145,7 +145,7 @@ test('a disk that never answers costs the lead, once; and no term after that', a
   await c.end();
 });
 
-test('a follower whose disk never answers holds up nobody', async () => {
+test('a follower with a hung disk does not delay commits', async () => {
   const c = await Cluster.of(3);
   const { term } = c.replica(1).status();
   c.member(3).disk.faults = {
@@ -163,7 +163,7 @@ test('a follower whose disk never answers holds up nobody', async () => {
   await c.end();
 });
 
-test('a closed link between two of three: the leader stays, whoever it is', async () => {
+test('the leader stays when the connection between any two of three members closes', async () => {
   for (const leader of [1, 2, 3]) {
     const c = await Cluster.of(3, leader);
     if (leader !== 1) await c.wait(c.replica(1).transferLeadership(leader));
@@ -180,7 +180,7 @@ test('a closed link between two of three: the leader stays, whoever it is', asyn
   }
 });
 
-test('links that flap cost no election, as long as a majority hears the leader', async () => {
+test('flapping links cause no election while a majority reaches the leader', async () => {
   const c = await Cluster.of(5);
   await c.clock.run(election_ms);
   const before = view(c);
@@ -194,7 +194,7 @@ test('links that flap cost no election, as long as a majority hears the leader',
   await c.end();
 });
 
-test('all links of the leader close at once: another leads within ticks, nothing acknowledged is lost', async () => {
+test('a leader whose connections all close is replaced within ticks, and no commit is lost', async () => {
   for (const size of [3, 5]) {
     const c = await Cluster.of(size);
     await c.propose(1, 'a');

@@ -10,8 +10,8 @@
  *   entry only when it is on its own disk. The third test checks that.
  * - commit_index_regression (newer): a member whose disk has lost acknowledged entries stops with an error.
  *
- * The unit tests are in ../core/replication.test.ts ("the core goes on …", "the leader counts its own log …")
- * and ../core/entry-log.test.ts.
+ * The unit tests are in ../core/replication.test.ts ("the core keeps working …", "the leader counts its own
+ * log …") and ../core/entry-log.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -54,7 +54,7 @@ function promises(ready: Ready): string[] {
   return ready.messages_after_sync.map(line);
 }
 
-test('writes under way hold up neither replication nor each other', () => {
+test('writes in progress delay neither replication nor other writes', () => {
   const core = follower();
   core.step(append(2, 1, [0, 0], [1]));
   const first = take(core);
@@ -80,7 +80,7 @@ test('writes under way hold up neither replication nor each other', () => {
   );
 });
 
-test('entries replaced and put back: only the last write makes them durable', () => {
+test('entries that are replaced and then restored become durable only with the last write', () => {
   const core = follower();
   core.step(append(2, 1, [0, 0], [1]));
   core.synced(take(core).seq);
@@ -113,7 +113,7 @@ test('entries replaced and put back: only the last write makes them durable', ()
   assert.deepEqual(drain(), [1, 2, 3]);
 });
 
-test('a leader with a slow disk commits through a majority of the others, and applies only what is on its own', () => {
+test('a leader with a slow disk commits through its followers, but applies only after its own sync', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.settle();
@@ -162,7 +162,7 @@ test('a leader with a slow disk commits through a majority of the others, and ap
   );
 });
 
-test('nothing is promised before its write, also by a vote that came during another write', () => {
+test('a vote that is requested during another write is sent only after its own write', () => {
   const core = follower();
   core.step(append(2, 1, [0, 0], [1]));
   const first = take(core);
@@ -187,7 +187,7 @@ test('nothing is promised before its write, also by a vote that came during anot
   assert.deepEqual([third.messages, promises(third)], [[], ['1>3 t2 heard 1']]);
 });
 
-test('a disk that lost acknowledged entries ends the member: we never go on with it', () => {
+test('a member whose disk has lost acknowledged entries stops with an error', () => {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   for (const text of ['a', 'b']) cluster.propose(1, text);

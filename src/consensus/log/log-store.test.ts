@@ -48,14 +48,14 @@ test('a new log is empty and carries its configuration', async () => {
   await store.close();
 });
 
-test('bootstrap refuses where a log is; opening refuses where none is', async () => {
+test('bootstrapping fails if a log exists, and opening fails if none does', async () => {
   await assert.rejects(openLogStore(new MemoryDisk(), small), LogMissingError);
   const disk = await fresh();
   await assert.rejects(bootstrapLog(disk, alone), LogExistsError);
   await (await openLogStore(disk, small)).close();
 });
 
-test('bootstrap that crashed at any call is done over', async () => {
+test('a bootstrap that crashed at any disk call can be repeated', async () => {
   for (const share of [0, 0.5, 1]) await bootstrapSweep(share);
 });
 
@@ -81,7 +81,7 @@ async function bootstrapSweep(share: number): Promise<void> {
   }
 }
 
-test('what append resolved for is found after a crash, over many segments', async () => {
+test('acknowledged appends survive a crash, across many segments', async () => {
   const disk = await fresh();
   const store = await openLogStore(disk, small);
   for (let i = 1; i <= 60; i += 3) await store.append(hs(2, 3, i - 1), entries(i, i + 2, 2, 400));
@@ -107,7 +107,7 @@ test('overlapping appends share a sync', async () => {
   assert.equal((await reopen(disk)).initial.entries.length, 50);
 });
 
-test('an entry that exists is replaced, with all after it', async () => {
+test('an append at an existing index replaces that entry and all later ones', async () => {
   const disk = await fresh();
   const store = await openLogStore(disk, small);
   await Promise.all([
@@ -119,7 +119,7 @@ test('an entry that exists is replaced, with all after it', async () => {
   assert.deepEqual(again.initial.entries, [...entries(1, 10), entry(11, 2), ...entries(12, 14, 3)]);
 });
 
-test('holes, terms that fall and votes that change are refused', async () => {
+test('gaps, falling terms and changed votes are refused', async () => {
   const wrong: ((store: LogStore) => Promise<void>)[] = [
     (s) => s.append(null, [entry(12)]),
     (s) => s.append(null, [entry(11), entry(13)]),
@@ -140,7 +140,7 @@ test('holes, terms that fall and votes that change are refused', async () => {
   }
 });
 
-test('compaction drops whole segments and keeps what was asked for', async () => {
+test('compaction deletes whole segments and keeps the entries after the snapshot', async () => {
   const disk = await fresh();
   const store = await openLogStore(disk, small);
   for (let i = 1; i <= 100; i++) await store.append(null, [entry(i, 1, 800)]);
@@ -236,7 +236,7 @@ test('after a failed write or sync the store refuses everything', async () => {
   }
 });
 
-test('on a full disk the reserve is enough to go on and to compact', async () => {
+test('on a full disk, the reserve is enough to append and to compact', async () => {
   const disk = await fresh({ capacity_bytes: 80_000 });
   const store = await openLogStore(disk, { segment_bytes: 12_000, reserve_bytes: 30_000 });
   let index = 0;
@@ -375,7 +375,7 @@ const script: readonly Step[] = [
   { type: 'append', back: 0, count: 1, term_up: false },
 ];
 
-test('crash at every disk call: nothing promised is lost, nothing half done is seen', async () => {
+test('a crash at any disk call loses nothing acknowledged and leaves no partial write', async () => {
   for (const share of [0, 0.4, 0.999, 1]) {
     let n = 1;
     while (await crashAt(script, n, () => share)) n += 1;
@@ -383,7 +383,7 @@ test('crash at every disk call: nothing promised is lost, nothing half done is s
   }
 });
 
-test('property: opening after a crash at random', async () => {
+test('a crash at a random point of random operations loses nothing acknowledged', async () => {
   const step = fc.oneof(
     {
       weight: 6,

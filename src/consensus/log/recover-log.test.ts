@@ -41,7 +41,7 @@ async function opened<T>(disk: MemoryDisk, look: (log: LogStore) => T | Promise<
   }
 }
 
-test('the recovered log keeps every entry and ends with one voter, far above every term; a second time changes nothing', async () => {
+test('recovery keeps every entry, leaves one voter in a much higher term, and is idempotent', async () => {
   const disk = await oldLog();
   const before = await opened(disk, ({ initial }) => initial);
   const plan = planLogRecovery(before, 3);
@@ -64,7 +64,7 @@ test('the recovered log keeps every entry and ends with one voter, far above eve
   assert.equal((await opened(disk, ({ initial }) => initial)).entries.length, 5);
 });
 
-test('a log that is not the planned one, of a stranger, or damaged is not touched', async () => {
+test('recovery refuses an unknown member, a damaged log, and a log that changed since the plan', async () => {
   const disk = await oldLog();
   const found = await opened(disk, ({ initial }) => initial);
   assert.throws(() => planLogRecovery(found, 9), /member 9 is not in the configuration/);
@@ -78,7 +78,7 @@ test('a log that is not the planned one, of a stranger, or damaged is not touche
   );
 });
 
-test('power lost at any operation of the disk leaves the old log or the recovered one, and the next try completes it', async () => {
+test('a power cut during recovery leaves the old or the new log, and a retry completes it', async () => {
   let seen_old = 0;
   let seen_new = 0;
   for (let at = 1; ; at += 1) {

@@ -66,7 +66,7 @@ function pieces(start: number, end: number): readonly (readonly [number, number]
 }
 
 for (const [what, entries] of Object.entries(last_batches)) {
-  test(`whichever sectors of an unacknowledged batch are missing, wherever it begins, it is torn: ${what}`, (t) => {
+  test(`an unacknowledged batch with missing sectors counts as torn, at any offset: ${what}`, (t) => {
     let torn = 0;
     for (let at = 0; at < sector_bytes; at++) {
       const { file, start } = segmentWith(at, entries);
@@ -96,7 +96,7 @@ for (const [what, entries] of Object.entries(last_batches)) {
     assert.ok(torn >= 2 * sector_bytes);
   });
 
-  test(`a changed byte of an acknowledged last batch is damage, wherever it begins: ${what}`, (t) => {
+  test(`a changed byte in an acknowledged last batch counts as damage, at any offset: ${what}`, (t) => {
     // For larger batches, test only the start positions near both ends of a sector, and some in between.
     const small = entries.reduce((sum, { data }) => sum + data.length, 0) <= 20;
     let damaged = 0;

@@ -41,7 +41,7 @@ test('most batches do not change the size of the file', async () => {
   assert.equal((await openLogStore(disk, { reserve_bytes: 0 })).initial.entries.length, 61);
 });
 
-test('it is no torn write: nothing is said of it at the next start, and it is not cut off', async () => {
+test('preallocated space is not taken for a torn write when the log is opened', async () => {
   const disk = await fresh();
   const store = await openLogStore(disk, { reserve_bytes: 0, room_bytes });
   await store.append(state, [entry(1)]);
@@ -52,7 +52,7 @@ test('it is no torn write: nothing is said of it at the next start, and it is no
   assert.deepEqual([warnings, disk.size(first)], [[], size]);
 });
 
-test('a segment that is full gives back what it did not use', async () => {
+test('a full segment releases its unused preallocated space', async () => {
   const disk = await fresh();
   const store = await openLogStore(disk, { reserve_bytes: 0, room_bytes, segment_bytes: records_offset + 1 });
   await store.append(state, [entry(1)]);
@@ -62,7 +62,7 @@ test('a segment that is full gives back what it did not use', async () => {
   assert.equal((await openLogStore(disk, { reserve_bytes: 0 })).initial.entries.length, 2);
 });
 
-test('where there is none left on the disk, the batch is written all the same', async () => {
+test('a batch is written even if the disk has no space to preallocate', async () => {
   const disk = await fresh();
   disk.faults = { capacity_bytes: disk.used_bytes + 3 * (56 + 200 + 76) + 20 };
   const store = await openLogStore(disk, { reserve_bytes: 0, room_bytes });
@@ -73,7 +73,7 @@ test('where there is none left on the disk, the batch is written all the same', 
   assert.equal((await openLogStore(disk.afterKill(), { reserve_bytes: 0 })).initial.entries.length, 3);
 });
 
-test('power goes at any call: what was acknowledged is there, and there is no fault', async () => {
+test('with preallocation, a power cut at any disk call loses no acknowledged entry', async () => {
   const run = async (disk: MemoryDisk, acknowledged: number[]): Promise<void> => {
     const options = { reserve_bytes: 0, room_bytes, segment_bytes: 12_000 };
     const store = await openLogStore(disk, options);

@@ -19,7 +19,7 @@ async function group(adaptive: boolean) {
 const successor = (cluster: Cluster) =>
   [2, 3].map((id) => cluster.replica(id).status()).find(({ established }) => established);
 
-test('an unreachable leader is replaced early, and its successor knows when it was last heard', async () => {
+test('an unreachable leader is replaced early, and its successor knows its last quorum', async () => {
   const { cluster } = await group(true);
   const cut_ms = cluster.clock.now_ms();
   cluster.network.isolate(1);
@@ -30,14 +30,14 @@ test('an unreachable leader is replaced early, and its successor knows when it w
   assert.ok(rely_until_ms >= last_round_ms + election_ms && rely_until_ms < cut_ms + election_ms + 150);
 });
 
-test('the successor of a leader whose connections closed has nobody to wait for', async () => {
+test('the successor of a leader whose connections closed does not wait for that leader', async () => {
   const { cluster } = await group(true);
   cluster.network.leave(1);
   await cluster.clock.run(100);
   assert.equal(successor(cluster)?.predecessors?.rely_until_ms, 0);
 });
 
-test('a silent leader whose host answers keeps the whole election timeout', async () => {
+test('a silent leader whose host is reachable gets the whole election timeout', async () => {
   const { cluster } = await group(true);
   cluster.network.filter = (from) => from !== 1;
   await cluster.clock.run(election_ms - 300);
@@ -49,7 +49,7 @@ test('a silent leader whose host answers keeps the whole election timeout', asyn
   assert.ok(successor(cluster));
 });
 
-test('without adaptive timing, nothing is early and votes have only the fields of the release', async () => {
+test('without adaptive timing, elections are not early and votes have no extra fields', async () => {
   const { cluster, frames } = await group(false);
   cluster.network.isolate(1);
   await cluster.clock.run(election_ms - 300);
@@ -60,7 +60,7 @@ test('without adaptive timing, nothing is early and votes have only the fields o
   assert.ok(frames.every((frame) => !('silence' in frame) && !('asks_silence' in frame)));
 });
 
-test('a learner of a quiet group gets few heartbeats, keeps its leader, and gets all of them after a commit', async () => {
+test('a learner gets fewer heartbeats while the group is idle, and all after a commit', async () => {
   const { cluster, frames, heartbeats } = await group(true);
   let changes = 0;
   cluster.replica(4).on('role', () => changes++);

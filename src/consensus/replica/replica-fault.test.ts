@@ -35,7 +35,7 @@ async function threeWith(values: readonly string[], limits = {}): Promise<Cluste
 
 const twenty = Array.from({ length: 20 }, (_, i) => `value ${i}`);
 
-test('a log damaged in the middle: the group goes on, the member follows and applies, and both say so', async () => {
+test('a member with a damaged log still follows, and it and the leader report the fault', async () => {
   for (const compacted of [false, true]) {
     const compaction = compacted ? { every_entries: 8, keep_entries: 2 } : {};
     const c = await threeWith(twenty, { compaction });
@@ -67,7 +67,7 @@ test('a log damaged in the middle: the group goes on, the member follows and app
   }
 });
 
-test('one faulty and one dead of three: nothing is committed, and the status says why', async () => {
+test('with one of three voters faulty and one dead, nothing commits and the status says why', async () => {
   const c = await threeWith(twenty);
   await damageMiddle(c, 3);
   await c.propose(1, 'after');
@@ -88,7 +88,7 @@ test('one faulty and one dead of three: nothing is committed, and the status say
   await c.end();
 });
 
-test('the leader’s own log is the damaged one, and the most advanced: no acknowledged entry is lost', async () => {
+test('no acknowledged entry is lost when the log of the leader is damaged', async () => {
   const c = await threeWith(twenty);
   c.network.cut(1, 2);
   c.network.cut(2, 1);
@@ -104,7 +104,7 @@ test('the leader’s own log is the damaged one, and the most advanced: no ackno
   await c.end();
 });
 
-test('two of three faulty: no lead, no commit, nothing forgotten', async () => {
+test('with two of three voters faulty, there is no leader, and the healthy one keeps its state', async () => {
   const c = await threeWith(twenty);
   await damageMiddle(c, 2);
   await damageMiddle(c, 3);
@@ -116,7 +116,7 @@ test('two of three faulty: no lead, no commit, nothing forgotten', async () => {
   for (const { replica } of c.members.values()) await c.wait(replica.close());
 });
 
-test('removed and added under a new number it is a member like any other', async () => {
+test('a faulty member that is replaced under a new member ID counts as a voter again', async () => {
   const c = await threeWith(twenty);
   await damageMiddle(c, 3);
   await c.propose(1, 'after');
@@ -131,7 +131,7 @@ test('removed and added under a new number it is a member like any other', async
   await c.end();
 });
 
-test('a disk that fails while a snapshot is installed ends the process: that is no bad snapshot', async () => {
+test('a disk error while a snapshot is installed ends the process, without a retry', async () => {
   const transfer = { resend_ms: 200, give_up_ms: 5000 };
   const c = new Cluster(7, { transfer, compaction: { every_entries: 10, keep_entries: 2 } });
   await c.found(1);
@@ -151,7 +151,7 @@ test('a disk that fails while a snapshot is installed ends the process: that is 
   for (const { replica } of c.members.values()) await c.wait(replica.close());
 });
 
-test('a disk that is full: the leader compacts, then ends; the others go on with all that was acknowledged', async () => {
+test('a leader whose disk stays full exits, and the others keep all acknowledged entries', async () => {
   const c = await Cluster.of(3, 1, { compaction: { every_entries: 1000, keep_entries: 500 } });
   await c.propose(1, 'before');
   const dead = c.kill(1);

@@ -30,7 +30,7 @@ test('a group of one elects itself and answers proposals in order', async () => 
   await c.end();
 });
 
-test('three members replicate; who does not lead says who does', async () => {
+test('three members replicate an entry, and a follower redirects proposals to the leader', async () => {
   const c = await Cluster.of(3);
   await c.propose(1, 'x');
   await c.same(['x']);
@@ -46,7 +46,7 @@ test('three members replicate; who does not lead says who does', async () => {
   await c.end();
 });
 
-test('proposals of one turn share one write', async () => {
+test('concurrent proposals share a disk write', async () => {
   const c = await Cluster.of(3);
   let syncs = 0;
   c.member(1).disk.faults = {
@@ -69,7 +69,7 @@ test('a follower that restarts from disk catches up and loses nothing', async ()
   await c.end();
 });
 
-test('all restart from disk at once', async () => {
+test('no entry is lost when all members restart from disk at once', async () => {
   const c = await Cluster.of(3);
   for (const value of ['a', 'b', 'c']) await c.propose(1, value);
   const dead = [1, 2, 3].map((id) => c.kill(id));
@@ -95,7 +95,7 @@ test('a dead leader is replaced within a few ticks, every time', async () => {
   }
 });
 
-test('a connection that closes by accident costs no election', async () => {
+test('a connection that closes briefly causes no election', async () => {
   const c = await Cluster.of(3);
   const { term } = c.replica(1).status();
   c.network.reset(1, 2, 100);
@@ -105,7 +105,7 @@ test('a connection that closes by accident costs no election', async () => {
   await c.end();
 });
 
-test('a minority refuses, and what it had accepted is answered as unknown', async () => {
+test('an isolated leader refuses new proposals, and reports pending ones as unknown', async () => {
   const c = await Cluster.of(3);
   await c.propose(1, 'a');
   c.network.isolate(1);
@@ -155,7 +155,7 @@ test('a read is never confirmed by a leader that another has replaced', async ()
   await c.end();
 });
 
-test('membership goes from 1 to 3 to 2, and the one removed disturbs nobody', async () => {
+test('a removed member does not disturb the others, and removing all voters is refused', async () => {
   const c = await Cluster.of(3);
   const seen: Configuration[] = [];
   c.replica(2).on('configuration', (configuration) => seen.push(configuration));
@@ -179,14 +179,14 @@ test('membership goes from 1 to 3 to 2, and the one removed disturbs nobody', as
   await c.end();
 });
 
-test('a leader that removes itself hands over', async () => {
+test('a leader that removes itself gets a successor', async () => {
   const c = await Cluster.of(3);
   await c.wait(c.replica(1).changeMembers([{ type: 'remove', id: 1 }]));
   await c.until(() => c.leaders().some((m) => m.id !== 1), 2 * election_ms, 'no successor');
   await c.end();
 });
 
-test('the lead can be handed over', async () => {
+test('the leadership can be transferred, with or without a named target', async () => {
   const c = await Cluster.of(3);
   await c.wait(c.replica(1).transferLeadership(3));
   await c.settled(3);
@@ -196,7 +196,7 @@ test('the lead can be handed over', async () => {
   await c.end();
 });
 
-test('a new learner that the log no longer reaches gets a snapshot, over a bad link too', async () => {
+test('a new learner that needs compacted entries gets a snapshot, also over a lossy link', async () => {
   const transfer = { chunk_bytes: 512, resend_ms: 200, give_up_ms: 5000 };
   const compaction = { every_entries: 50, keep_entries: 5 };
   for (const loss of [0, 0.2]) {
@@ -248,7 +248,7 @@ test('a damaged snapshot is never restored', async () => {
   await c.end();
 });
 
-test('a crash between the restored image and the log is set right at the next start', async () => {
+test('a member that crashed after restoring a snapshot, before resetting its log, catches up', async () => {
   const c = await Cluster.of(1);
   for (let i = 0; i < 20; i++) await c.propose(1, `v${i}`);
   const disk = new MemoryDisk();
@@ -263,7 +263,7 @@ test('a crash between the restored image and the log is set right at the next st
   await c.end();
 });
 
-test('an image older than the log is refused, with what to do', async () => {
+test('a state image older than the log is refused, with the advice to rejoin', async () => {
   const disk = new MemoryDisk();
   await bootstrapLog(disk, configurationOf([1]));
   const log = await openLogStore(disk, { reserve_bytes: 0 });
@@ -281,7 +281,7 @@ test('an image older than the log is refused, with what to do', async () => {
   assert.match(c.all[0]!.fatal_reason ?? '', /join it again/);
 });
 
-test('a leader that stood still steps down before it does anything else', async () => {
+test('a leader that was paused steps down before it does anything else', async () => {
   const c = await Cluster.of(3);
   await c.propose(1, 'a');
   const old = c.member(1);
@@ -298,7 +298,7 @@ test('a leader that stood still steps down before it does anything else', async 
   await c.end();
 });
 
-test('quorum_at_ms is never later than the round it speaks of', async () => {
+test('`quorum_at_ms` is recent while a quorum answers, and does not advance without one', async () => {
   const c = await Cluster.of(3);
   await c.clock.run(1000);
   const fresh = c.clock.now_ms() - c.replica(1).status().quorum_at_ms;
@@ -313,7 +313,7 @@ test('quorum_at_ms is never later than the round it speaks of', async () => {
   await c.end();
 });
 
-test('a leader with a disk that hangs gives up the lead; one with a disk that fails ends', async () => {
+test('a leader with a hung disk is replaced, and one with a failing disk exits', async () => {
   const c = await Cluster.of(3);
   await c.propose(1, 'a');
   c.member(1).disk.faults = {
@@ -337,7 +337,7 @@ test('a leader with a disk that hangs gives up the lead; one with a disk that fa
   for (const { replica } of c.members.values()) await c.wait(replica.close());
 });
 
-test('no more than what is promised may wait', async () => {
+test('proposals beyond the limit of waiting proposals are refused as busy', async () => {
   const c = await Cluster.of(3);
   const answers = Array.from({ length: 4096 }, () => c.replica(1).propose(bytes('x')));
   await assert.rejects(c.replica(1).propose(bytes('x')), refused('busy', 'not-proposed'));
@@ -346,7 +346,7 @@ test('no more than what is promised may wait', async () => {
   await c.end();
 });
 
-test('waits have timeouts and end with the replica', async () => {
+test('`waitApplied` fails at its timeout, or when the replica is closed', async () => {
   const c = await Cluster.of(1);
   const { applied } = c.replica(1).status();
   await assert.rejects(

@@ -110,7 +110,7 @@ function place(offset: number): string {
 }
 
 for (const [ending, make] of Object.entries(endings)) {
-  test(`every flipped byte, ${ending}: all is there, or the log is faulty`, async (t) => {
+  test(`any flipped bit leaves the log complete or marks it faulty (${ending})`, async (t) => {
     const disk = await make();
     assert.ok(disk.size(segment) > end);
     const seen = new Map<string, Map<Verdict, number>>();
@@ -145,7 +145,7 @@ for (const [ending, make] of Object.entries(endings)) {
 }
 
 for (const [ending, make] of Object.entries(endings)) {
-  test(`every place to cut a file, ${ending}`, async (t) => {
+  test(`a truncated file leaves the log complete or faulty, unless it looks torn (${ending})`, async (t) => {
     const disk = await make();
     const last_batch = end - 2 * seal_record_bytes;
     // Only in this case does a truncated last batch look like a write that was torn before its sync. See
@@ -176,7 +176,7 @@ for (const [ending, make] of Object.entries(endings)) {
   });
 }
 
-test('a torn write loses nothing that was promised and is no fault, sector by sector', async () => {
+test('a torn write with any sectors missing loses nothing acknowledged and is not a fault', async () => {
   // The last batch is four sectors long, and the power fails before it is synced.
   const disk = await fresh();
   const store = await openLogStore(disk, options);
@@ -207,7 +207,7 @@ test('a torn write loses nothing that was promised and is no fault, sector by se
   }
 });
 
-test('a torn batch takes its commit index along, which was for its entries; its term and vote may stay', async () => {
+test('the commit index of a torn batch is dropped with it, but its term and vote may stay', async () => {
   const of = (index: number, term: number) => ({ ...entry(index), term });
   // The previous batch is first in the same segment, and then in the previous segment.
   for (const segment_bytes of [1 << 20, records_offset + 1]) {
@@ -238,7 +238,7 @@ test('a torn batch takes its commit index along, which was for its entries; its 
   }
 });
 
-test('the report names file, offset, index, the good prefix, and term and vote', async () => {
+test('a fault report names the file, offset, index, last good index, term and vote', async () => {
   const make = endings['closed in order'];
   const batch = 2 * seal_record_bytes;
   const cases: readonly { damage: (disk: MemoryDisk) => void; expected: Record<string, unknown> }[] = [
@@ -268,7 +268,7 @@ test('the report names file, offset, index, the good prefix, and term and vote',
   }
 });
 
-test('term and vote are stored twice from the first moment on, in a log that nothing was written to', async () => {
+test('a new, empty log already has two copies of the term and the vote', async () => {
   for (const slot of [0, 4096]) {
     const disk = await fresh();
     disk.flipBit(segment, slot + 40, 1);
@@ -278,7 +278,7 @@ test('term and vote are stored twice from the first moment on, in a log that not
   }
 });
 
-test('a sector that cannot be read is damage, not a reason to start over and over', async () => {
+test('an unreadable sector marks the log as faulty, instead of failing every start', async () => {
   const disk = await endings['closed in order']();
   disk.faults = {
     before: (operation, name) => {
@@ -292,7 +292,7 @@ test('a sector that cannot be read is damage, not a reason to start over and ove
   assert.equal(disk.size(`damaged-1-${segment}`) > records_offset, true);
 });
 
-test('the mark outlives restarts, writes and a second damage; no log is begun as if nothing had been', async () => {
+test('a log stays marked as faulty after restarts, writes and further damage', async () => {
   const disk = await endings['closed in order']();
   const original = await disk.read(segment);
   disk.flipBit(segment, records_offset + 20, 1);
@@ -328,7 +328,7 @@ test('the mark outlives restarts, writes and a second damage; no log is begun as
   assert.match((await openLogStore(again, options)).initial.fault?.reason ?? '', /it is gone/);
 });
 
-test('a lost or unreadable report is a fault all the same', async () => {
+test('a log stays faulty even if its fault report is lost or unreadable', async () => {
   for (const harm of ['flip', 'lose', 'empty'] as const) {
     const disk = await endings['closed in order']();
     disk.flipBit(segment, records_offset + 20, 1);
@@ -341,7 +341,7 @@ test('a lost or unreadable report is a fault all the same', async () => {
   }
 });
 
-test('a crash at any call while a damaged log is set aside: faulty at the next start, not a byte of it lost', async () => {
+test('a crash while a damaged log is set aside keeps both the fault and the damaged file', async () => {
   for (const share of [0, 0.5, 0.999, 1]) {
     for (let n = 1; ; n++) {
       const disk = await endings['closed in order']();
@@ -374,7 +374,7 @@ test('a crash at any call while a damaged log is set aside: faulty at the next s
   }
 });
 
-test('a sync that fails, for whatever reason, is never tried again: the store is at its end', async () => {
+test('a failed sync is never retried, and the store refuses further writes', async () => {
   const meta = (index: number) => ({ index, term: index, configuration: configurationOf([1]) });
   const acts: Readonly<Record<string, (store: LogStore) => Promise<void>>> = {
     append: (store) => store.append(null, [entry(count + 1)]),

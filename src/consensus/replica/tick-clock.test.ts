@@ -14,7 +14,7 @@ test('late timers lose no ticks, and early ones make none', () => {
   );
 });
 
-test('a long standstill is few ticks, and is noticed', () => {
+test('a long pause is detected, and counts as only half an election timeout of ticks', () => {
   const clock = new TickClock(timing, 0);
   assert.equal(clock.advance(50), 1);
   assert.equal(clock.stoodStill(2050), false);
@@ -24,7 +24,7 @@ test('a long standstill is few ticks, and is noticed', () => {
   assert.equal(clock.advance(60_100), 1);
 });
 
-test('the moment of a tick is when it was made, however unevenly', () => {
+test('`momentOf` returns the time at which a tick was counted, even with uneven timers', () => {
   const clock = new TickClock(timing, 100);
   clock.advance(150);
   clock.advance(400);
@@ -34,7 +34,7 @@ test('the moment of a tick is when it was made, however unevenly', () => {
   );
 });
 
-test('voters campaign one after the other, without the one that is lost', () => {
+test('voters campaign one after the other, and the lost leader is skipped', () => {
   const configuration = configurationOf([2, 5, 7], [9]);
   assert.deepEqual(
     [5, 7].map((id) => campaignDelay(configuration, id, 2)),

@@ -22,7 +22,7 @@ const entry = (index: number, term: number): Entry => ({
   data: new Uint8Array(1),
 });
 
-test('an entry of another term at the same index is not the answer', () => {
+test('a proposal fails if an entry of another term is applied at its index', () => {
   const proposals = new WaitingProposals();
   const { answers } = waiting(proposals);
   proposals.proposed(proposals.takeUnproposed(), 5, 2);
@@ -30,7 +30,7 @@ test('an entry of another term at the same index is not the answer', () => {
   assert.deepEqual(answers, ['lost/not-proposed']);
 });
 
-test('when the lead is lost, what is committed still gets its result; each is answered once', () => {
+test('after the leadership is lost, committed proposals still get their result and the others fail', () => {
   const proposals = new WaitingProposals();
   const all = [waiting(proposals), waiting(proposals)];
   proposals.proposed(proposals.takeUnproposed(), 5, 2);
@@ -45,7 +45,7 @@ test('when the lead is lost, what is committed still gets its result; each is an
   );
 });
 
-test('nobody waits for ever, and room is given back', () => {
+test('a proposal that times out fails and frees its share of the byte limit', () => {
   const proposals = new WaitingProposals();
   const { answers } = waiting(proposals, proposal_limits.bytes);
   assert.equal(proposals.admits(1), false);

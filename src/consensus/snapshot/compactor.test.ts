@@ -40,7 +40,7 @@ function parts(index: () => number): {
 
 const limits = { every_entries: 100, every_bytes: 1000, keep_entries: 10 };
 
-test('the boundary carries the configuration of its index, whatever the machine says', async () => {
+test('a compaction records the configuration at its index, not that of the state machine', async () => {
   let index = 0;
   const { machine, log, told } = parts(() => index);
   const start = { index: 0, term: 0, configuration: configurationOf([1]) };
@@ -54,7 +54,7 @@ test('the boundary carries the configuration of its index, whatever the machine 
   );
 });
 
-test('it is due by count, by bytes, and sooner on a full disk; never twice at a time', async () => {
+test('a compaction is due by count, by bytes or on a full disk, but not while one runs', async () => {
   const { machine, log } = parts(() => 1);
   const compactor = new Compactor(machine, log, limits, { index: 0, term: 0, configuration: nobody });
   compactor.applied(99, 999);
@@ -69,7 +69,7 @@ test('it is due by count, by bytes, and sooner on a full disk; never twice at a 
   assert.equal(compactor.isDue(false), true);
 });
 
-test('entries that a snapshot under way will need are kept, on a full disk they are not', async () => {
+test('compaction keeps the entries that a snapshot transfer needs, unless the disk is full', async () => {
   const { machine, log, told } = parts(() => 500);
   const compactor = new Compactor(machine, log, limits, { index: 0, term: 0, configuration: nobody });
   await compactor.run(Number.POSITIVE_INFINITY, false);

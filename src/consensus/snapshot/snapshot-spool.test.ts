@@ -16,7 +16,7 @@ for (const [name, make] of [
   ['on a disk', () => diskSpool(new MemoryDisk(), 64)],
   ['in memory', () => memorySpool()],
 ] as const) {
-  test(`${name}: what is read is what was appended, until it is emptied`, async () => {
+  test(`a spool ${name} returns what was appended, until it is cleared`, async () => {
     const spool = make();
     await spool.clear();
     assert.equal((await readAll(spool)).length, 0);
@@ -30,7 +30,7 @@ for (const [name, make] of [
   });
 }
 
-test('several files, none of them long; what a former process left is removed, and nothing else', async () => {
+test('a spool uses several small files, and clearing it removes only spool files', async () => {
   const disk = new MemoryDisk();
   for (const name of ['segment-1', 'snapshot-a', 'incoming', 'incoming-1.old']) await disk.open(name);
   const others = await disk.list();
@@ -45,7 +45,7 @@ test('several files, none of them long; what a former process left is removed, a
   assert.equal((await readAll(spool)).length, 0);
 });
 
-test('bytes that the disk gives back other than they were written are never given out', async () => {
+test('a spool never returns bytes that were corrupted on disk', async () => {
   const disk = new MemoryDisk();
   const spool = diskSpool(disk, 64);
   for (const chunk of chunks) await spool.append(chunk);
@@ -59,7 +59,7 @@ test('bytes that the disk gives back other than they were written are never give
   assert.deepEqual(given, all.subarray(0, given.length));
 });
 
-test('less than a file takes no room on the disk, and a full one does not matter', async () => {
+test('a spool smaller than one file needs no disk space', async () => {
   const disk = new MemoryDisk({ capacity_bytes: 0 });
   const spool = diskSpool(disk, 1_000);
   for (const chunk of chunks) await spool.append(chunk);
@@ -67,7 +67,7 @@ test('less than a file takes no room on the disk, and a full one does not matter
   assert.deepEqual(await readAll(spool), Buffer.concat(chunks));
 });
 
-test('a full disk says so, and emptying makes room', async () => {
+test('a spool reports a full disk, and clearing it frees the space', async () => {
   const disk = new MemoryDisk({ capacity_bytes: 100 });
   const spool = diskSpool(disk, 64);
   await assert.rejects(

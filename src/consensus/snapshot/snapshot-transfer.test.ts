@@ -68,7 +68,7 @@ const emptied = (c: Cluster, member: Member) =>
 const caughtUp = (c: Cluster, member: Member) =>
   c.until(() => member.machine.values.length >= values.length, 60_000, 'the learner did not catch up');
 
-test('a broken connection: the next attempt goes on at what the receiver has', async () => {
+test('after a broken connection, the transfer resumes from what the receiver has', async () => {
   const { c, offers, chunks } = await grown();
   const learner = await joined(c);
   await breakOff(c, chunks);
@@ -94,7 +94,7 @@ test('a broken connection: the next attempt goes on at what the receiver has', a
   await c.end();
 });
 
-test('after longer than both ends keep it, and for another snapshot, it begins anew', async () => {
+test('after an interruption longer than `keep_ms`, the transfer restarts with a new snapshot', async () => {
   const { c, offers, chunks } = await grown({ keep_ms: 400 });
   const learner = await joined(c);
   await breakOff(c, chunks);
@@ -110,7 +110,7 @@ test('after longer than both ends keep it, and for another snapshot, it begins a
   await c.end();
 });
 
-test('a receiver that started anew is sent the same snapshot from its beginning', async () => {
+test('a restarted receiver is sent the same snapshot from its beginning', async () => {
   const { c, offers, chunks } = await grown();
   await joined(c);
   await breakOff(c, chunks);
@@ -129,7 +129,7 @@ test('a receiver that started anew is sent the same snapshot from its beginning'
   await c.end();
 });
 
-test('a full disk ends the transfer and not the member', async () => {
+test('a full disk fails the transfer, but does not stop the member', async () => {
   const { c } = await grown();
   let full = true;
   const learner = await c.found(2, configurationOf([]));
@@ -148,7 +148,7 @@ test('a full disk ends the transfer and not the member', async () => {
   await c.end();
 });
 
-test('any other error of the disk is fatal', async () => {
+test('an I/O error while a snapshot is received is fatal', async () => {
   const { c } = await grown();
   const learner = await c.found(2, configurationOf([]));
   learner.disk.faults = {
@@ -162,7 +162,7 @@ test('any other error of the disk is fatal', async () => {
   assert.equal(learner.machine.restores, 0);
 });
 
-test('what the disk gives back altered is refused, and the old state stays', async () => {
+test('a snapshot that was corrupted on the disk of the receiver is not restored', async () => {
   const { c, chunks } = await grown();
   const learner = await joined(c);
   await c.until(() => chunks.length >= 10, 10_000, 'the transfer does not begin');
@@ -174,7 +174,7 @@ test('what the disk gives back altered is refused, and the old state stays', asy
   await c.end();
 });
 
-test('a snapshot that stands for something else than the leader said is refused', async () => {
+test('a snapshot whose metadata was altered in transit is refused', async () => {
   const { c } = await grown();
   let altered = 0;
   c.network.filter = (_from, to, raw) => {
@@ -195,7 +195,7 @@ test('a snapshot that stands for something else than the leader said is refused'
   await c.end();
 });
 
-test('a crash at any call of the disk leaves the old state or the new one, and nothing of the transfer', async () => {
+test('a crash at any disk call leaves the old or the new state, and the transfer is cleaned up', async () => {
   let crashes = 0;
   for (const keep of [0, 1]) {
     for (let at = 1; ; at++) {
@@ -240,7 +240,7 @@ test('a crash at any call of the disk leaves the old state or the new one, and n
   assert.ok(crashes > 60, `${crashes} crashes`);
 });
 
-test('a snapshot is kept for the next attempt, until it is of no use or too old', async () => {
+test('a snapshot is kept for the next attempt, until it expires or the log has passed it', async () => {
   const clock = new VirtualClock(1);
   let made = 0;
   const sender = new SnapshotSender({

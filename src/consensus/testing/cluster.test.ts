@@ -19,7 +19,7 @@ test('three members elect one leader and agree on what is proposed', () => {
   for (const id of [1, 2, 3]) assert.deepEqual(cluster.commands(id), ['a', 'b', 'c']);
 });
 
-test(`safety: ${seeds} seeds of ${steps} steps with every fault`, () => {
+test(`Raft stays safe under all faults, over ${seeds} seeds of ${steps} steps`, () => {
   const reached = {
     elections: 0,
     commits: 0,
