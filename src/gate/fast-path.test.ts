@@ -44,7 +44,8 @@ after(() => {
   fs.rmSync(dir, { recursive: true });
 });
 
-test('it compiles without a warning', () => assert.deepEqual([compiled.status, compiled.stderr], [0, '']));
+test('the fast path compiles without a warning', () =>
+  assert.deepEqual([compiled.status, compiled.stderr], [0, '']));
 
 const { disk, epoch } = identity;
 /** The gate never writes this much with O_DSYNC, so it goes either to the cache or to the export. */
@@ -216,7 +217,7 @@ test('an I/O error of the primary replica is reported when the writes cannot be 
   assert.ok(await isPending(rig, flushed));
 });
 
-test('a primary replica that hangs while the writes are sent again is no stall of the secondary', async (t) => {
+test('a hung primary replica during a resend is not reported as a stall of the secondary', async (t) => {
   const { rig, release, status } = await start(t);
   // Opening a named pipe blocks until it has a writer.
   const path = rig.path('hung');
@@ -272,7 +273,7 @@ test('a sync that hangs is a stall, although writes are still answered', async (
   });
 });
 
-test('a write beyond the limit waits for room, and the long sync of many writes counts as progress', async (t) => {
+test('a write beyond the limit waits for a sync, and a long sync counts as progress', async (t) => {
   const { rig, write, held, sync, status } = await start(t);
   for (let count = 1; count < 2048; count += 1) await write(block(3));
   const written = write(block(4));
@@ -303,7 +304,7 @@ test('fencing waits until the cached writes are synced, and no flush is answered
   assert.ok(await isPending(rig, flushed));
 });
 
-test('it writes zeros and concurrent requests of any size, and leaves other requests to the export', async (t) => {
+test('the fast path handles zeros and concurrent writes, and the export other requests', async (t) => {
   const { qemu, release, status, isCached } = await start(t);
   release();
   const data = randomBytes(size_bytes);

@@ -27,7 +27,7 @@ async function stillStalled(lab: Lab, done: number): Promise<void> {
   assert.equal(lab.job_errors, 0);
 }
 
-test('replica killed: no acknowledgement; released: on within a second; back: in sync and identical', {
+test('writes wait for a killed replica until the release, and the replica resyncs when it returns', {
   skip,
 }, async (t) => {
   const lab = await Lab.start(t);
@@ -63,7 +63,7 @@ test('replica killed: no acknowledgement; released: on within a second; back: in
   assert.equal((await lab.acks()).failed, 0);
 });
 
-test('gate killed: the guest waits; started again on the inherited socket: it goes on', {
+test('the guest waits while the gate is dead, and continues when it restarts on the inherited socket', {
   skip,
 }, async (t) => {
   const lab = await Lab.start(t);
@@ -91,7 +91,7 @@ for (const [errno, problem] of [
   [5, 'input/output error'],
   [30, 'its file system is read-only'],
 ] as const)
-  test(`the replica's disk fails (${problem}): no acknowledgement, no error for the guest; it goes on with a good one`, {
+  test(`while the replica's disk fails (${problem}), the guest waits and sees no error`, {
     skip,
   }, async (t) => {
     const lab = await Lab.start(t);
@@ -111,7 +111,7 @@ for (const [errno, problem] of [
     assert.ok(await lab.sameImages());
   });
 
-test('a door that is closed: no acknowledgement, nothing more on the replica', { skip }, async (t) => {
+test('a fenced replica gets no more writes, and none is acknowledged', { skip }, async (t) => {
   const lab = await Lab.start(t);
   await mirrored(lab);
   await lab.fence(1);
@@ -134,7 +134,7 @@ async function nearlySame(lab: Lab, error: object | null = null): Promise<void> 
 
 const sentBytes = async (lab: Lab) => Number((await lab.primary.disk())['bytes_sent']);
 
-test('by checksums: while the guest writes, only the blocks that differ are sent', { skip }, async (t) => {
+test('a resync by checksums sends only differing blocks while the guest writes', { skip }, async (t) => {
   const lab = await Lab.start(t);
   await nearlySame(lab);
   await lab.mode('release', 1);
@@ -150,7 +150,7 @@ test('by checksums: while the guest writes, only the blocks that differ are sent
   assert.ok(await lab.sameImages());
 });
 
-test('by checksums: a copy that cannot be read somewhere is written as a whole', { skip }, async (t) => {
+test('a resync by checksums copies everything if the replica has a read error', { skip }, async (t) => {
   const lab = await Lab.start(t);
   await nearlySame(lab, { event: 'read_aio', iotype: 'read', errno: 5, sector: 700 });
   await lab.compare('primary', 'replica');

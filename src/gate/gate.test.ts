@@ -8,7 +8,7 @@ import { Controller, type Fields } from './testing/controller.ts';
 import { FakeExport } from './testing/fake-export.ts';
 import { block, identity, isPending, keys, Rig, size_bytes, timeout_ms } from './testing/rig.ts';
 
-test('writes and reads pass, and both gates say so', async (t) => {
+test('writes and reads reach the replica, and both gates report them in their status', async (t) => {
   const rig = await Rig.joined(t);
   const qemu = rig.qemu();
   assert.equal(await qemu.write(8192, block(0xab)), 0);
@@ -45,7 +45,7 @@ test('writes and reads pass, and both gates say so', async (t) => {
   assert.deepEqual([seen['peer_connected'], seen['bytes_received']], [true, 28 + 4096 + 28]);
 });
 
-test('large writes pass whole through a replica that reads slowly, and little of them is kept on the way', async (t) => {
+test('large writes reach a slow replica intact, and the gates buffer only a part of them', async (t) => {
   const rig = await Rig.joined(t);
   rig.storage.deaf = true;
   const qemu = rig.qemu();
@@ -67,7 +67,7 @@ test('large writes pass whole through a replica that reads slowly, and little of
   assert.ok(rig.storage.content.equals(data));
 });
 
-test('an error of the replica never reaches the guest: it waits, and goes on when the replica is well', async (t) => {
+test('an error of the replica never reaches the guest, whose write waits until it recovers', async (t) => {
   const rig = await Rig.joined(t);
   const qemu = rig.qemu();
   assert.equal(await qemu.write(0, block(1)), 0);
@@ -92,7 +92,7 @@ test('an error of the replica never reaches the guest: it waits, and goes on whe
   assert.equal((await rig.primary.disk())['stalled'], false);
 });
 
-test('a silent replica is told of after the patience, and nothing is done about it', async (t) => {
+test('the gate reports a stalled replica after the timeout, and keeps the write waiting', async (t) => {
   const rig = await Rig.joined(t);
   const qemu = rig.qemu();
   const { written } = await rig.heldWrite(qemu);
@@ -106,7 +106,7 @@ test('a silent replica is told of after the patience, and nothing is done about 
   await rig.primary.event('goes-on');
 });
 
-test('hold keeps QEMU in its handshake, relay lets the same connection go on', async (t) => {
+test('hold mode keeps QEMU in its handshake, and relay mode continues on the same connection', async (t) => {
   const rig = await Rig.joined(t);
   await rig.mode('hold', 4);
   const qemu = rig.qemu();
@@ -125,7 +125,7 @@ test('hold keeps QEMU in its handshake, relay lets the same connection go on', a
   assert.equal(await second, 0);
 });
 
-test('release answers EIO at once, for its epoch; withdrawn, never again', async (t) => {
+test('release mode answers EIO at once, and a withdrawn epoch cannot be released again', async (t) => {
   const rig = await Rig.joined(t);
   const qemu = rig.qemu();
   const { written: stalled } = await rig.heldWrite(qemu);
@@ -157,7 +157,7 @@ test('release answers EIO at once, for its epoch; withdrawn, never again', async
   assert.equal(await qemu.write(0, block(11)), 5);
 });
 
-test('after the answer to a withdrawal nothing is answered with EIO, however much was asked', async (t) => {
+test('once a withdrawal is confirmed, no request is answered with EIO, even under load', async (t) => {
   const rig = await Rig.joined(t);
   await rig.mode('release', 5);
   const qemu = rig.qemu();
@@ -173,7 +173,7 @@ test('after the answer to a withdrawal nothing is answered with EIO, however muc
   }
 });
 
-test('an epoch that is known to be withdrawn is not released; an older epoch of the disk is refused', async (t) => {
+test('the gate refuses to release a withdrawn epoch, and refuses an older epoch of the disk', async (t) => {
   const rig = await Rig.start(t);
   await rig.tellPrimary({ withdrawn_epoch: 7, epoch: 7 });
   await assert.rejects(rig.mode('release', 7), /mode release: epoch is 7, expected more than 7/);
@@ -182,7 +182,7 @@ test('an epoch that is known to be withdrawn is not released; an older epoch of 
   assert.equal((await rig.primary.disk())['withdrawn_epoch'], 7, 'it is never lowered');
 });
 
-test('closing the door: answered when what the export had got was carried out, and nothing comes after', async (t) => {
+test('fencing a replica waits for the pending writes of its export, and refuses later ones', async (t) => {
   const rig = await Rig.joined(t);
   const qemu = rig.qemu();
   const { written } = await rig.heldWrite(qemu);
@@ -211,7 +211,7 @@ test('closing the door: answered when what the export had got was carried out, a
   await rig.replica.ask('remove', { role: 'replica', disk: identity.disk });
 });
 
-test('an export that hangs up with requests unanswered is not used again until another one is named', async (t) => {
+test('an export that disconnects with unanswered requests is not used until it is replaced', async (t) => {
   const rig = await Rig.joined(t);
   const qemu = rig.qemu();
   const { written } = await rig.heldWrite(qemu);
@@ -237,7 +237,7 @@ test('an export that hangs up with requests unanswered is not used again until a
   assert.equal((await rig.fence(4, true))['unsettled'], false);
 });
 
-test('a primary that comes again waits for what its former connection left in the export', async (t) => {
+test('a primary that reconnects waits for the pending writes of its previous connection', async (t) => {
   const rig = await Rig.joined(t);
   const qemu = rig.qemu();
   const { written } = await rig.heldWrite(qemu);
@@ -252,7 +252,7 @@ test('a primary that comes again waits for what its former connection left in th
   assert.equal(rig.storage.sessions, 2);
 });
 
-test('QEMU sends what is no request: both sides are dropped and no error is sent', async (t) => {
+test('an invalid request from QEMU closes the connection, without an error reply', async (t) => {
   const rig = await Rig.joined(t);
   const qemu = rig.qemu();
   assert.equal(await qemu.write(0, block(1)), 0);
@@ -262,7 +262,7 @@ test('QEMU sends what is no request: both sides are dropped and no error is sent
   assert.equal(qemu.connections, 2);
 });
 
-test('a second connection waits for the first; one that talks too early is dropped', async (t) => {
+test('a second connection waits for the first, and one that sends too early is dropped', async (t) => {
   const rig = await Rig.joined(t);
   const first = rig.qemu();
   assert.equal(await first.write(0, block(1)), 0);
@@ -279,7 +279,7 @@ test('a second connection waits for the first; one that talks too early is dropp
   assert.equal((await rig.primary.disk())['reason'], 'QEMU: bytes before the greeting');
 });
 
-test('bad commands name field, value and expectation, and change nothing', async (t) => {
+test('an invalid command changes nothing, and the error names field, value and expectation', async (t) => {
   const rig = await Rig.joined(t);
   const before = JSON.stringify((await rig.primary.ask('status'))['disks']);
   for (const [type, fields, message] of [
@@ -328,7 +328,7 @@ test('bad commands name field, value and expectation, and change nothing', async
   await rig.primary.ask('status');
 });
 
-test('a disk that is removed stalls its guest, and may be told of again', async (t) => {
+test('removing a disk from the gate stalls its guest until the disk is configured again', async (t) => {
   const rig = await Rig.joined(t);
   const qemu = rig.qemu();
   assert.equal(await qemu.write(0, block(1)), 0);

@@ -31,7 +31,7 @@ async function setUp(t: TestContext): Promise<{ path(name: string): string; good
   return { path, good };
 }
 
-test('bad arguments are named, and nothing is started', async (t) => {
+test('the gate exits with a message that names an invalid argument', async (t) => {
   const { path, good } = await setUp(t);
   const pair = (cert: string, key: string) => [...good.slice(0, 2), '--cert', path(cert), '--key', path(key)];
   for (const [argv, message] of [
@@ -57,7 +57,7 @@ test('bad arguments are named, and nothing is started', async (t) => {
   assert.match(stdout, /^usage: gate --control PATH/);
 });
 
-test('one gate on a control socket; a socket that was left is replaced; SIGTERM ends it', async (t) => {
+test('a gate refuses a control socket in use, replaces a stale one, and exits on SIGTERM', async (t) => {
   const { path, good } = await setUp(t);
   for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
     const child = spawn(process.execPath, [main, ...good, '--listen', '127.0.0.1:0'], { stdio: 'ignore' });

@@ -26,7 +26,7 @@ for (const [what, replica, primary, reason] of [
   ['another export', { export: { name: 'f' } }, {}, 'export: the export closed the connection'],
   ['a primary that is not expected', { peer_fingerprint: keys.stranger.fingerprint }, {}, null],
 ] as const) {
-  test(`${what}: refused before the first byte, and let in when it is right`, async (t) => {
+  test(`with ${what}, writes wait until the configuration is corrected`, async (t) => {
     const rig = await Rig.start(t);
     await rig.tellReplica(replica);
     await rig.tellPrimary(primary);
@@ -47,7 +47,7 @@ for (const [what, replica, primary, reason] of [
   });
 }
 
-test('a replica with another key is told nothing', async (t) => {
+test('the primary sends nothing to a replica with an unexpected key', async (t) => {
   const rig = await Rig.start(t);
   await rig.tellReplica();
   await rig.tellPrimary({ peer: rig.peer(keys.stranger.fingerprint) });
@@ -57,7 +57,7 @@ test('a replica with another key is told nothing', async (t) => {
   assert.deepEqual([qemu.greetings, rig.replica.events.length], [0, 0]);
 });
 
-test('a disk that the replica was not told of is refused', async (t) => {
+test('the replica refuses a disk that it is not configured for', async (t) => {
   const rig = await Rig.start(t);
   const disk = 'aaaaaaaa-2222-3333-4444-555555555555';
   await rig.tellReplica({ disk });
@@ -81,7 +81,7 @@ async function somebody(t: TestContext, rig: Rig, who: TlsIdentity | null): Prom
   return socket;
 }
 
-test('a stranger is hung up on before it has said anything', async (t) => {
+test('an unknown peer is disconnected without waiting for its preamble', async (t) => {
   const rig = await Rig.joined(t);
   for (const who of [keys.stranger, null]) {
     const socket = await somebody(t, rig, who);
@@ -93,7 +93,7 @@ test('a stranger is hung up on before it has said anything', async (t) => {
   assert.equal((await rig.replica.disk('replica'))['reason'], '');
 });
 
-test('a peer that is expected for one disk is not let in to another', async (t) => {
+test('a peer that is expected for one disk is refused for another', async (t) => {
   const rig = await Rig.joined(t);
   const disk = 'aaaaaaaa-2222-3333-4444-555555555555';
   await rig.tellReplica({ disk, peer_fingerprint: keys.stranger.fingerprint });
@@ -110,7 +110,7 @@ for (const [what, bytes] of [
   ['a preamble that is no JSON', Buffer.from([0, 0, 0, 1, 0x7b])],
   ['requests before the answer', Buffer.concat([frame(preambleOf(identity)), block(0)])],
 ] as const) {
-  test(`${what}: hung up on without an answer`, async (t) => {
+  test(`a peer that sends ${what} is disconnected without an answer`, async (t) => {
     const rig = await Rig.joined(t);
     const socket = await somebody(t, rig, keys.primary);
     let answered = 0;
@@ -123,7 +123,7 @@ for (const [what, bytes] of [
   });
 }
 
-test('a peer that says nothing is hung up on', async (t) => {
+test('a peer that sends nothing is disconnected', async (t) => {
   const rig = await Rig.joined(t);
   const socket = await somebody(t, rig, keys.primary);
   socket.resume();

@@ -11,7 +11,7 @@ const disk = {
   size_bytes: 1 << 20,
 };
 
-test('a preamble is taken when every field is the same and there is no other', () => {
+test('a preamble is accepted only if all fields match and it has no extra field', () => {
   const preamble = preambleOf(disk);
   assert.equal(preambleRefusal(preamble, disk), null);
   for (const field of Object.keys(preamble)) {
@@ -25,7 +25,7 @@ test('a preamble is taken when every field is the same and there is no other', (
   assert.equal(preambleRefusal({ ...preamble, more: 1 }, disk)?.reason, '8 fields, expected 7');
 });
 
-test('only a plain answer with the right size is an acceptance', () => {
+test('only a well-formed answer with the right version and size counts as an acceptance', () => {
   const { size_bytes } = disk;
   const read = (answer: object) => readAnswer({ ...answer }, size_bytes);
   const refusal = { code: 'door-closed', reason: 'the door of epoch 4 is closed' } as const;

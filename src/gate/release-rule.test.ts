@@ -44,7 +44,7 @@ for (const [commands, expected] of [
   test(`${commands || 'nothing'}: ${expected}`, () => assert.equal(after(commands), expected));
 }
 
-test('a withdrawal that somebody else remembers counts, is never lowered, and ends no release by itself', () => {
+test('`raiseWithdrawn` never lowers the withdrawn epoch, and never ends a release', () => {
   const withdrawn = raiseWithdrawn(initialRelease(3), 7);
   assert.equal(withdrawn.withdrawn_epoch, 7);
   assert.equal(raiseWithdrawn(withdrawn, 2).withdrawn_epoch, 7);

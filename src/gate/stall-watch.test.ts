@@ -13,7 +13,7 @@ function setUp() {
   return { env, told, watch };
 }
 
-test('requests that are answered one after another are no stall, however long it goes on', async () => {
+test('no stall is reported as long as each request is answered in time', async () => {
   const { env, told, watch } = setUp();
   for (let times = 0; times < 10; times += 1) {
     watch.asked();
@@ -26,7 +26,7 @@ test('requests that are answered one after another are no stall, however long it
   assert.deepEqual([told, watch.waiting_ms, env.timers], [[], null, 0]);
 });
 
-test('no answer for the patience is a stall, told once; the first answer ends it', async () => {
+test('a stall is reported once after the timeout, and the first answer ends it', async () => {
   const { env, told, watch } = setUp();
   watch.asked();
   await env.advance(600);
@@ -42,7 +42,7 @@ test('no answer for the patience is a stall, told once; the first answer ends it
   assert.deepEqual(told, ['stalled', 'goes on', 'stalled']);
 });
 
-test('waiting in the handshake counts; connections that come and break without an answer are one stall', async () => {
+test('time in the handshake counts, and reconnections without an answer are a single stall', async () => {
   const { env, told, watch } = setUp();
   watch.connected();
   await env.advance(500);
@@ -61,7 +61,7 @@ test('waiting in the handshake counts; connections that come and break without a
   assert.deepEqual(told, ['stalled', 'goes on']);
 });
 
-test('when nobody waits any more, that is told with its reason', async () => {
+test('a stall ends with a reason when no request waits any more', async () => {
   const { env, told, watch } = setUp();
   watch.idle('nothing was the matter');
   watch.connected();

@@ -10,7 +10,7 @@ import { runCommand } from '../drivers/process/run-command.ts';
 import { bootTimeMs } from './boot-clock.ts';
 import { isDead, KeeperHarness, until } from './testing/keeper-harness.ts';
 
-test('a program begins only under a lease, and ends with it, the agent or the keeper, its children too', async (t) => {
+test("a step's program needs a lease, and is killed when the lease, agent or keeper ends", async (t) => {
   const harness = await KeeperHarness.start();
   t.after(() => harness.close());
   let agent = await harness.agent();

@@ -37,7 +37,7 @@ function setUp(script: string) {
 
 const greet = `const s = new (require('node:net').Socket)({ fd: Number(process.env.SKEIN_KEEPER_FD) }); s.write('{"type":"hello"}\\n');`;
 
-test('silent past its time: ended and started again; forgiven when the keeper itself stood still', async () => {
+test('an agent without heartbeats is restarted, unless the keeper itself was paused', async () => {
   const { agent, clock, seen } = setUp(`${greet} s.on('data', () => {});`);
   try {
     assert.equal(agent.hungAtMs(), 1000 + agent_start_timeout_ms);
@@ -86,7 +86,7 @@ test('a reload starts an agent at once, also during the delay after a fatal fail
 });
 
 for (const [name, waited_ms, excused_ms] of [
-  ['time spent waiting for a processor is not silence', 7_000, 7_000],
+  ['time that the agent waits for a processor does not count towards its timeout', 7_000, 7_000],
   ['an agent that never gets a processor is replaced in the end', 10 * most_excused_ms, most_excused_ms],
 ] as const)
   test(name, async () => {
@@ -118,7 +118,7 @@ test('the kernel tells how long a process has waited for a processor', async () 
   }
 });
 
-test('a closed pipe or nonsense on it ends the agent', async () => {
+test('the agent is restarted if it closes its pipe or sends invalid JSON', async () => {
   for (const act of ['s.end();', `s.write('no json\\n');`]) {
     const { agent, seen } = setUp(`${greet} ${act} setInterval(() => {}, 1000);`);
     try {
@@ -148,7 +148,7 @@ test('a program that does not exist is tried again with a back-off, not at once'
   assert.ok(seen.includes('agent ended 100'));
 });
 
-test('a full disk is said once, however often the agent ends on it; what comes after is said again', async () => {
+test('repeated exits of the agent on a full disk are logged once, and a different exit again', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'skein-agent-'));
   const starts = join(dir, 'starts');
   writeFileSync(starts, '');

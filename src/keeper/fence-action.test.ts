@@ -23,7 +23,7 @@ const process = (name: string, overrides: Partial<FenceProcess> = {}): FenceProc
   ...overrides,
 });
 
-test('what is held stays frozen whatever the lease does, and ends only where it is not proven to stand still', () => {
+test('a held guest is never thawed by a lease, and is killed at the fence unless proven paused', () => {
   const nothing = { freeze: [], kill: [], thaw: [] };
   const ice = process('ice', { held: true, frozen: true });
   const proven = { ...ice, paused_proven: true };
@@ -33,14 +33,14 @@ test('what is held stays frozen whatever the lease does, and ends only where it 
   assert.deepEqual(fenceAction(11_000, lease, [ice]).kill, ['ice']);
 });
 
-test('an agent that guests depend on is ended sooner, as long as the next one may save them', () => {
+test('a hung agent is killed sooner if its successor can still save the HA-managed guests', () => {
   assert.equal(agentPatienceMs(1_000, lease, true), hung_ms);
   assert.equal(agentPatienceMs(1_000, lease, false), agent_timeout_ms);
   assert.equal(agentPatienceMs(11_000 - hung_ms, lease, true), agent_timeout_ms, 'they end before');
   assert.equal(agentPatienceMs(1_000, no_lease, true), agent_timeout_ms);
 });
 
-test('nothing happens before deadline + K/2, and that moment is announced', () => {
+test('nothing is fenced before the deadline plus half the guard slack, which is the next check', () => {
   assert.deepEqual(fenceAction(10_999, lease, [process('web')]), {
     freeze: [],
     kill: [],
@@ -50,7 +50,7 @@ test('nothing happens before deadline + K/2, and that moment is announced', () =
   assert.deepEqual(fenceAction(10_999, lease, [process('web', { protected: false })]).next_ms, null);
 });
 
-test('from deadline + K/2 on: proven ones are frozen, others killed, unprotected left alone', () => {
+test('fencing freezes guests that are proven paused, and kills the other HA-managed guests', () => {
   const all = [
     process('run'),
     process('paused', { paused_proven: true }),
@@ -65,12 +65,12 @@ test('from deadline + K/2 on: proven ones are frozen, others killed, unprotected
   });
 });
 
-test('without any lease everything protected goes', () => {
+test('without any lease, an HA-managed guest is killed at once', () => {
   assert.equal(fenceAtMs(no_lease), 0);
   assert.deepEqual(fenceAction(5, no_lease, [process('web')]).kill, ['web']);
 });
 
-test('only a live deadline thaws; a frozen one without proof is killed even then', () => {
+test('only a live lease thaws a guest, and a frozen guest that is not proven paused is killed', () => {
   const frozen = process('web', { paused_proven: true, frozen: true });
   assert.deepEqual(fenceAction(9_999, lease, [frozen]).thaw, ['web']);
   assert.deepEqual(fenceAction(10_000, lease, [frozen]).thaw, []);
@@ -88,7 +88,7 @@ test('a lease is live strictly before its deadline', () => {
   assert.equal(leaseIsLive(0, no_lease), false);
 });
 
-test('a deadline only grows unless reset, and none far ahead is believed', () => {
+test('a deadline only grows unless it is reset, and one too far ahead is ignored', () => {
   const line = { deadline_ms: 9000, guard_slack_ms: 500, reset: false };
   assert.equal(nextLease(0, lease, line), lease);
   assert.deepEqual(nextLease(0, lease, { ...line, reset: true }), { deadline_ms: 9000, guard_slack_ms: 500 });

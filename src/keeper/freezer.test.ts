@@ -57,7 +57,7 @@ function descendants(pid: number): readonly string[] {
 }
 
 for (const freezer of kinds()) {
-  test(`${freezer.kind}: frozen is proven, thawed runs, killed dies even while frozen, nothing is left`, async () => {
+  test(`${freezer.kind}: a group can be frozen, thawed, killed while frozen, and removed`, async () => {
     const group = createGroup(freezer, 'guest/web');
     const child = await startIn(group);
     try {
@@ -97,7 +97,7 @@ test('a group is in the kernel only if none of its threads runs', async (t) => {
   await until('removed', () => removeFreezer(freezer));
 });
 
-test('a keeper sweeps what its predecessor left', async () => {
+test('a keeper kills the cgroups that its predecessor left', async () => {
   const freezer = detectFreezer(data_dir, process.getuid?.() ?? -1);
   const group = createGroup(freezer, 'guest/stray');
   const child = await startIn(group);
@@ -110,7 +110,7 @@ test('a keeper sweeps what its predecessor left', async () => {
   await until('removed', () => removeFreezer(freezer));
 });
 
-test('in a delegated unit the groups are below its cgroup, and those at the root are ended and removed', async (t) => {
+test('a delegated unit has the groups below its cgroup, and old ones at the root are removed', async (t) => {
   const at_root = detectFreezer(data_dir, process.getuid?.() ?? -1);
   if (at_root.kind !== 'cgroup-v2') {
     removeFreezer(at_root);
@@ -134,7 +134,7 @@ test('in a delegated unit the groups are below its cgroup, and those at the root
   }
 });
 
-test('names become one directory each, whatever they hold', () => {
+test('any name maps to a single directory name of its own', () => {
   assert.equal(groupDirName('guest/web.example.com'), 'guest%2Fweb.example.com');
   assert.notEqual(groupDirName('a/b'), groupDirName('a%2Fb'));
   assert.match(groupDirName('x'.repeat(300)), /^[0-9a-f]{64}$/);

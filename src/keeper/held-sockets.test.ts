@@ -11,7 +11,7 @@ import { createMirrorDriver } from '../drivers/mirror/mirror-driver.ts';
 import { needsPrograms } from '../drivers/testing/needs.ts';
 import { KeeperHarness, until } from './testing/keeper-harness.ts';
 
-test('who connects while the gate is dead is served by the next one; a socket that is gone is made anew', {
+test('a client that connects while the gate is dead is served later, and a deleted socket is re-created', {
   skip: await needsPrograms('openssl'),
   timeout: 120_000,
 }, async (t) => {

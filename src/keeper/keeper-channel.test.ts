@@ -13,7 +13,7 @@ async function reasonOf(reply) {
   return (await answer.catch(infoOf)).reason;
 }
 
-test('a process counts as killed by the reason, or by the text of a released keeper', async () => {
+test("`killed-but-blocked` is read from the reply's reason, or from an older keeper's text", async () => {
   const error = 'kvm:web1 still exists 10 s after SIGKILL (process state D; D means blocked on I/O)';
   assert.equal(
     await reasonOf({ error: 'reworded', info: because('killed-but-blocked') }),

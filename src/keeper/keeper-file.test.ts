@@ -17,7 +17,7 @@ function inDirectory(body: (dir: string) => void): void {
   }
 }
 
-test('boot rises exactly with the boot id and is on disk; the noted address survives', () =>
+test('the saved boot number rises only with a new boot ID, and the recorded master IP is kept', () =>
   inDirectory((dir) => {
     assert.equal(beginBoot(dir, 'a').file.boot, 1);
     const { path, file } = beginBoot(dir, 'a');
@@ -27,7 +27,7 @@ test('boot rises exactly with the boot id and is on disk; the noted address surv
     assert.deepEqual(readKeeperFile(path), { boot: 2, boot_id: 'b', master });
   }));
 
-test('a boot number is raised above both numbers, and never under a guest or the program of a step', () => {
+test('the boot number is raised above the saved and the given one, unless a guest or step runs', () => {
   const file = { boot: 3, released: { web: 7 } };
   const kept = (name: string, is_protected: boolean) => [{ name, protected: is_protected } as KeptProcess];
   assert.deepEqual(withRaisedBoot(file, 8, kept('gate', false)), { boot: 9, released: {} });
@@ -37,7 +37,7 @@ test('a boot number is raised above both numbers, and never under a guest or the
   assert.throws(() => withRaisedBoot(file, 8.5, []), /not an integer/);
 });
 
-test('a damaged file stops the keeper and is left as it is', () =>
+test('a damaged keeper.json stops the keeper and is left unchanged', () =>
   inDirectory((dir) => {
     for (const text of [
       '',

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { takeKeeperLock } from './keeper-lock.ts';
 
-test('one keeper a data directory; the file of one that ended with an earlier boot stops nobody', (t) => {
+test('a data directory admits one keeper, and a lock from an earlier boot is ignored', (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'lock-'));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const path = join(dir, 'keeper.pid');

@@ -18,7 +18,7 @@ import { isDead, relay, until } from './testing/keeper-harness.ts';
 
 const address: MasterIpParams = { netdev: 'lo', ip: '192.0.2.9', netmask: 32, family: 4, script: '' };
 
-test('a fresh lease that waits behind a passed deadline saves nobody; the master address goes with the deadline', {
+test('after the deadline, the keeper fences and drops the master IP before it reads a new lease', {
   timeout: 20_000,
 }, async () => {
   const dir = mkdtempSync(join(tmpdir(), 'keeper-order-'));

@@ -29,7 +29,7 @@ const unholdable = { needs_drain: true };
 const maySetUser = () =>
   process.getuid?.() === 0 && !execFileSync('findmnt', ['-no', 'OPTIONS', '-T', tmpdir()]).includes('nosuid');
 
-test('agent killed: guests live on, the next agent finds them; the keeper killed: they die', () =>
+test('guests survive a killed agent and are found by the next one, but die with the keeper', () =>
   withKeeper(async (harness) => {
     const first = await harness.agent();
     first.client.setLease(bootTimeMs() + long_ms, 1000, false);
@@ -69,14 +69,14 @@ test(
     }),
 );
 
-test('nothing protected starts that will change its user', () =>
+test('an HA-managed guest that would change its user is not started', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
     client.setLease(bootTimeMs() + long_ms, 1000, false);
     await assert.rejects(client.spawn(harness.spec('web', { untied: true })), /changes its user/);
   }));
 
-test('nothing protected starts without a lease; unprotected may', () =>
+test('an HA-managed guest starts only under a live lease, and other guests need none', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
     await assert.rejects(client.spawn(harness.spec('web')), /no lease yet/);
@@ -88,7 +88,7 @@ test('nothing protected starts without a lease; unprotected may', () =>
     await assert.rejects(client.spawn(harness.spec('web')), /ran out/, 'a deadline days ahead is a fault');
   }));
 
-test('lease expiry kills what cannot be held, freezes what is proven paused, thaws it under a fresh lease only', () =>
+test('lease expiry freezes paused guests until a new lease, and kills those that cannot be held', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
     client.setLease(bootTimeMs() + long_ms, 400, false);
@@ -136,7 +136,7 @@ test('a guest with a device is killed when the lease expires, even if it is paus
     await until('killed', () => isDead(pid));
   }));
 
-test('a guest that is held stands still past the fence, and goes on when it is asked for under a live lease, not before', () =>
+test('a held guest stays frozen past the fence, until the agent resumes it under a live lease', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
     client.setLease(bootTimeMs() + 500, 200, false);
@@ -158,7 +158,7 @@ test('a guest that is held stands still past the fence, and goes on when it is a
     await assert.rejects(client.hold('guest/none'), /is not running/);
   }));
 
-test('a guest whose proof is withdrawn behind the fence is held, because a resume may wait in its monitor', () =>
+test('a frozen guest that is no longer proven paused is held, and a new lease does not thaw it', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
     client.setLease(bootTimeMs() + long_ms, 200, false);
@@ -172,7 +172,7 @@ test('a guest whose proof is withdrawn behind the fence is held, because a resum
     assert.equal(await client.letGo('guest/web'), true);
   }));
 
-test('a keeper stopped past the deadline acts before it serves a line', () =>
+test('a keeper that was stopped past the deadline fences before it reads a waiting renewal', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
     const deadline_ms = bootTimeMs() + 300;
@@ -188,7 +188,7 @@ test('a keeper stopped past the deadline acts before it serves a line', () =>
     await until('killed', () => isDead(pid));
   }));
 
-test('a program that cannot be executed is an error with its words; kill proves; exits are told', () =>
+test('the keeper reports failed starts and exits, and confirms a kill only when the group is gone', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
     client.setLease(bootTimeMs() + long_ms, 1000, false);
@@ -213,7 +213,7 @@ test('a program that cannot be executed is an error with its words; kill proves;
     await client.kill('guest/forked', 5000);
   }));
 
-test('boot rises with the boot id only; one keeper a directory', async () => {
+test('the boot number rises only with a new boot ID, and a second keeper is refused', async () => {
   const harness = await KeeperHarness.start();
   try {
     const { client } = await harness.agent();
@@ -241,7 +241,7 @@ test('boot rises with the boot id only; one keeper a directory', async () => {
   }
 });
 
-test('a disk that answers no write: the keeper goes on; the master IP is not taken', () =>
+test('with a hung disk, the keeper still fences guests, and refuses the master IP', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
     const pipe = join(harness.dir, 'data', 'keeper.json.new');
@@ -282,7 +282,7 @@ for (const signal of ['SIGKILL', 'SIGSTOP'])
       assert.deepEqual((await states())[0], [web.pid, false]);
     }));
 
-test('SIGHUP starts the agent anew, and guests run on', () =>
+test('SIGHUP restarts the agent, and guests keep running', () =>
   withKeeper(async (harness) => {
     const { client, pid: agent } = await harness.agent();
     client.setLease(bootTimeMs() + long_ms, 1000, false);
@@ -317,7 +317,7 @@ test('after SIGHUP, guests are held until the new agent has a lease, unless thei
     assert.ok(!isDead(web.pid));
   }));
 
-test('SIGTERM ends the agent, then the guests, and leaves nothing', () =>
+test('SIGTERM ends the agent and the guests, and the keeper exits with status 0', () =>
   withKeeper(async (harness) => {
     const { client, pid: agent } = await harness.agent();
     client.setLease(bootTimeMs() + long_ms, 1000, false);
@@ -328,7 +328,7 @@ test('SIGTERM ends the agent, then the guests, and leaves nothing', () =>
     assert.ok(isDead(pid) && isDead(agent));
   }));
 
-test('the keeper runs in real time where that is allowed, its children never; the host is kept from sleeping', async () => {
+test('the keeper inhibits sleep and asks for real-time priority, which guests do not inherit', async () => {
   const bin = mkdtempSync(join(tmpdir(), 'inhibit-'));
   writeFileSync(join(bin, 'systemd-inhibit'), `#!/bin/sh\necho $$ >${bin}/pid\nexec sleep 3600\n`, {
     mode: 0o755,

@@ -39,7 +39,7 @@ function setUp(
   return { guard, seen, clock };
 }
 
-test('noted before anything else; let go when the deadline passes, once', async () => {
+test('the master IP is recorded first, and removed once when its deadline passes', async () => {
   const { guard, seen, clock } = setUp(null);
   guard.set(2000, address);
   guard.set(3000, address);
@@ -56,7 +56,7 @@ test('noted before anything else; let go when the deadline passes, once', async 
   assert.equal(guard.nextMs(), null);
 });
 
-test('the agent dies: let go at once; it says that it let go itself: only noted', async () => {
+test('the master IP is removed when the agent dies, unless the agent has removed it itself', async () => {
   const first = setUp(null);
   first.guard.set(9000, address);
   first.guard.drop();
@@ -70,14 +70,14 @@ test('the agent dies: let go at once; it says that it let go itself: only noted'
   assert.deepEqual(second.seen, ['note 192.0.2.1', 'note none']);
 });
 
-test('what an earlier keeper noted is let go at the start', async () => {
+test('a master IP that an earlier keeper recorded is removed at the start', async () => {
   const { guard, seen } = setUp(address);
   guard.drop();
   await guard.idle();
   assert.deepEqual(seen, ['stop', 'note none', 'dropped ']);
 });
 
-test('a stop that fails is repeated until the address is gone, and forgotten only then', async () => {
+test('a failed removal is retried until the master IP is gone, and only then forgotten', async () => {
   let holds = true;
   const { guard, seen } = setUp(
     null,
@@ -93,7 +93,7 @@ test('a stop that fails is repeated until the address is gone, and forgotten onl
   assert.deepEqual(seen.slice(-2), ['note none', 'dropped script failed']);
 });
 
-test('announced again while the old stop runs: idle only afterwards, and still noted', async () => {
+test('a master IP that is set again during its removal waits for that, and keeps its record', async () => {
   const gate = Promise.withResolvers<void>();
   const { guard, seen } = setUp(null, () => gate.promise);
   guard.set(9000, address);
@@ -111,7 +111,7 @@ test('announced again while the old stop runs: idle only afterwards, and still n
   assert.equal(guard.nextMs(), 9500);
 });
 
-test('a full disk: an address that cannot be noted is refused; one that cannot be forgotten is let go all the same', async () => {
+test('on a full disk, a new master IP is refused, but an existing one is still removed', async () => {
   let full = false;
   const seen: string[] = [];
   const clock = { now_ms: 1000 };

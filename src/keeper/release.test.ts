@@ -12,7 +12,7 @@ import { bootTimeMs } from './boot-clock.ts';
 import { flushDisks, type SignedRelease, sharedMounts, signRelease, tellRelease } from './release.ts';
 import { KeeperHarness, until } from './testing/keeper-harness.ts';
 
-test('what a host has signed counts for its own node, and for no other', async (t) => {
+test('a signed release is valid only for the node that signed it', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'release-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const { peer_id } = await loadOrCreateIdentity(dir);
@@ -48,12 +48,12 @@ test('what a host has signed counts for its own node, and for no other', async (
     assert.equal(await checkRelease(state, wrong), null);
 });
 
-test('only what other hosts mount is flushed', () => {
+test('only shared file systems are selected for flushing', () => {
   const mounts = 'proc /proc proc rw 0 0\n/dev/sda / ext4 rw 0 0\nnas:/a /srv/a\\040b nfs4 rw 0 0\n';
   assert.deepEqual(sharedMounts(mounts), ['/srv/a b']);
 });
 
-test('a server that is gone holds up nobody for long: what cannot be flushed is not released', {
+test('flushing a shared file system whose server hangs fails at the timeout', {
   timeout: 20_000,
 }, async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'flush-'));
@@ -93,8 +93,8 @@ async function answering(
 }
 
 for (const [title, statuses] of [
-  ['a release is told as soon as one agent has taken it, whoever else is silent', [200]],
-  ['one that had no leader is asked again at once, whoever else is silent', [503, 503, 200]],
+  ['a release is delivered once one agent accepts it, even if another never answers', [200]],
+  ['an agent without a leader is asked again at once, even if another never answers', [503, 503, 200]],
 ] as const)
   test(title, { timeout: 20_000 }, async (t) => {
     const urls = [await answering(t, []), await answering(t, statuses)];
@@ -103,7 +103,7 @@ for (const [title, statuses] of [
     assert.equal(await Promise.race([told, late]), true, 'before the silent one is given up');
   });
 
-test('where the first agent takes it, no other is asked', async (t) => {
+test('if the first agent accepts a release, no other agent is asked', async (t) => {
   const asked: string[] = [];
   const urls = await Promise.all(['a', 'b', 'c'].map((name) => answering(t, [200], () => asked.push(name))));
   assert.equal(await tellRelease({ text: '', signature: '' }, urls), true);
@@ -112,7 +112,7 @@ test('where the first agent takes it, no other is asked', async (t) => {
   assert.deepEqual(asked, ['a']);
 });
 
-test('an agent that hangs: its keeper ends the guest, promises, tells; and never starts that epoch again', async () => {
+test('if the agent hangs, the keeper releases the guest, and never restarts that epoch', async () => {
   const told: SignedRelease[] = [];
   const server = createServer((request, response) => {
     let body = '';

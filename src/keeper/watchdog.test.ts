@@ -11,7 +11,7 @@ import type { WatchdogDevice } from './watchdog-device.ts';
 const lease = { deadline_ms: 10_000, guard_slack_ms: 2_000 };
 const idle: Guarded = { present: 0, unproven: 0 };
 
-test('petted until L + K, and after it only while all is proven to stand still; idle with nothing to guard', () => {
+test('the watchdog is petted after the lease and guard slack only if all guests are proven paused', () => {
   assert.equal(watchdogAction(11_999, lease, { present: 2, unproven: 1 }), 'pet');
   assert.equal(watchdogAction(12_000, lease, { present: 2, unproven: 1 }), 'starve');
   assert.equal(watchdogAction(12_000, lease, { present: 2, unproven: 0 }), 'pet');
@@ -50,7 +50,7 @@ function setUp(t: { after(fn: () => void): void }, open: () => void = () => unde
   return { clock, world, watchdog, device, take };
 }
 
-test('it runs from before the first protected process until the last is gone', (t) => {
+test('the watchdog runs from before the first HA-managed process until the last is gone', (t) => {
   const { clock, world, watchdog, take } = setUp(t);
   watchdog.tend();
   assert.deepEqual(take(), []);
@@ -67,7 +67,7 @@ test('it runs from before the first protected process until the last is gone', (
   assert.deepEqual(take(), ['stop']);
 });
 
-test('a watchdog that somebody else has lets nothing protected be started', (t) => {
+test('no HA-managed guest starts while another process has the watchdog open', (t) => {
   const { watchdog } = setUp(t, () => {
     throw new Error('EBUSY');
   });
@@ -77,7 +77,7 @@ test('a watchdog that somebody else has lets nothing protected be started', (t) 
   );
 });
 
-test('a watchdog that fails a pet lets nothing protected be started, but does not end the keeper of running guests', (t) => {
+test('a failed pet of the watchdog prevents a start, but is only logged while guests run', (t) => {
   const { world, watchdog, device, take } = setUp(t);
   const pet = t.mock.method(device, 'pet');
   const fail = () => {
@@ -94,7 +94,7 @@ test('a watchdog that fails a pet lets nothing protected be started, but does no
   assert.deepEqual(take(), ['open', 'pet', 'the watchdog did not answer, and may reset this host', 'pet']);
 });
 
-test('a test that cannot begin leaves the watchdog as it was', (t) => {
+test('a fence test that cannot open the watchdog leaves it usable', (t) => {
   let busy = true;
   const { watchdog, take } = setUp(t, () => {
     if (busy) throw new Error('EBUSY');
@@ -105,7 +105,7 @@ test('a test that cannot begin leaves the watchdog as it was', (t) => {
   assert.deepEqual(take(), ['open', 'pet']);
 });
 
-test('the test of a watchdog: refused while it guards; proves nothing on a host that lives on, or was ended early', async (t) => {
+test('a fence test is refused while HA-managed guests run, and only a timely reset is proof', async (t) => {
   const data_dir = mkdtempSync(join(tmpdir(), 'fence-test-'));
   t.after(() => rmSync(data_dir, { recursive: true }));
   const { clock, world, watchdog, take } = setUp(t);
