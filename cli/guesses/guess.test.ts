@@ -129,7 +129,7 @@ const refused = `
   gnt-instance rm -f web1             => unknown command
   gnt-instance migrate -f web1 n2     => too many arguments`;
 
-test('a guess does exactly what its command does', async () => {
+test('an accepted guess at a command behaves exactly like the real command', async () => {
   for (const [guess, meant] of pairs(working)) {
     const expected = await run(meant);
     assert.ok(expected.status === 0 || expected.sent !== '[]', `${meant}: ${expected.err}`);
@@ -137,7 +137,7 @@ test('a guess does exactly what its command does', async () => {
   }
 });
 
-test('a guess that is unclear or dangerous sends nothing, and names the command', async () => {
+test('an unclear or dangerous guess at a command sends nothing, and names the real command', async () => {
   for (const [guess, hint] of pairs(refused)) {
     const { status, err, sent } = await run(guess);
     assert.deepEqual([status, sent], [2, '[]'], guess);
@@ -225,7 +225,7 @@ const no_deletions = `net-port-delete, network zone delete, network peer delete,
   config template delete, profile delete, file delete, ha groupremove, cluster role remove, vol-wipe,
   backup config delete, iface-undefine, nodedev-destroy, cluster qdevice remove, network acl rule remove`;
 
-test('the words of a command of Proxmox, Incus or virsh lead to the right hint', async () => {
+test('a command of Proxmox, Incus or virsh gets a hint with the matching Skein command', async () => {
   for (const [guesses, meant] of pairs(foreign))
     for (const guess of guesses.split(', ')) {
       const { status, err, sent } = await run(guess);
@@ -234,7 +234,7 @@ test('the words of a command of Proxmox, Incus or virsh lead to the right hint',
     }
 });
 
-test('no hint deletes or recovers something that was not meant', async () => {
+test('a hint never suggests a deletion or a recovery that the user did not ask for', async () => {
   for (const guess of no_deletions.split(/,\s+/)) {
     const { status, err } = await run(guess);
     assert.equal(status, 2, guess);

@@ -32,7 +32,7 @@ test('nothing is changed on the source if one obstacle has no remedy', async () 
   assert.deepEqual(ran, []);
 });
 
-test('the way back includes a change that may have been made in part, and lists the last change first', async () => {
+test('the undo commands include a change that failed midway, and list the last change first', async () => {
   const { guard } = rig(obstacle('ha'), obstacle('fails'), obstacle('later'));
   await assert.rejects(guard.shutDown(), /failed/);
   assert.deepEqual(
@@ -70,7 +70,7 @@ test('an import is rolled back only while the source has all disks of the guest'
   assert.equal(await verdict(() => Promise.reject(new Error('no route to host'))), 'refusal');
 });
 
-test('the way back is run in reverse, except for what someone else has already undone', async () => {
+test('the undo commands run in reverse, and skip a change that someone else has undone', async () => {
   const { guard, ran, state } = rig(obstacle('autostart'), obstacle('ha'), obstacle('running'));
   await guard.shutDown();
   state.obstacles = [obstacle('running')];
@@ -78,7 +78,7 @@ test('the way back is run in reverse, except for what someone else has already u
   assert.deepEqual([ran.slice(3), guard.undo], [['ha', 'autostart'], []]);
 });
 
-test('a shutdown that has not taken effect keeps its way back', async () => {
+test('the undo command of a shutdown that has not taken effect stays listed', async () => {
   const { guard, ran } = rig(obstacle('autostart'), obstacle('fails'));
   await assert.rejects(guard.shutDown(), /failed/);
   await guard.restore();

@@ -19,7 +19,7 @@ test('the connection outlives the signals that the terminal sends to all of its 
   assert.equal(host.destination, 'old');
 });
 
-test('Ctrl-C ends a login that waits', async (t) => {
+test('Ctrl-C ends an SSH login that hangs', async (t) => {
   const controller = new AbortController();
   const login = sshHost('old', withSsh(t, 'exec cat'), () => controller.signal);
   controller.abort(new Error('interrupted'));

@@ -52,7 +52,11 @@ for (const [what, guests, expected] of [
     [1, 2, 3].map(() => guest({ catalogs: [root] })),
     'fits, fits, fits',
   ],
-  ['disks stay', [1, 2, 3].map(() => guest({ pools: [root] })), 'fits, fits, may fail'],
+  [
+    'the disks of earlier guests keep their space',
+    [1, 2, 3].map(() => guest({ pools: [root] })),
+    'fits, fits, may fail',
+  ],
   [
     "an earlier guest's disk takes the space for merging",
     [guest({ pools: [root] }), guest({ temp: root })],

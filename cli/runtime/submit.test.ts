@@ -29,7 +29,7 @@ function submitted(): unknown[] {
   return (found.params.jobs as { ops: unknown[] }[]).flatMap(({ ops }) => ops);
 }
 
-test('each submitting command makes the opcode that Ganeti’s would', async () => {
+test('each command that submits a job builds the same opcode as Ganeti’s command', async () => {
   const table: readonly [string, unknown[]][] = [
     ['instance startup web1', [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'web1' }]],
     [
@@ -255,7 +255,7 @@ test('each submitting command makes the opcode that Ganeti’s would', async () 
   }
 });
 
-test('--submit, --print-jobid, --priority, --reason; --dry-run says so in every op', async () => {
+test('--submit, --print-jobid, --priority, --reason and --dry-run take effect', async () => {
   const sent = await run('instance', 'start', 'web1', '--submit', '--priority', 'low', '--reason', 'because');
   assert.deepEqual([sent.status, sent.out], [0, '40\n']);
   assert.ok(!agent.requests.some(({ method }) => method === 'job.watch'));
@@ -274,7 +274,7 @@ test('--submit, --print-jobid, --priority, --reason; --dry-run says so in every 
   assert.deepEqual(submitted(), [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'web1', dry_run: true }]);
 });
 
-test('several instances are several jobs of one submission, and selectors find them', async () => {
+test('--tags and --node select the instances to stop, and --all asks for confirmation', async () => {
   assert.equal((await run('instance', 'stop', '--tags', 'web', '--force-multiple')).status, 0);
   assert.deepEqual(
     submitted().map((op) => (op as { instance_name: string }).instance_name),
@@ -292,7 +292,7 @@ test('several instances are several jobs of one submission, and selectors find t
   assert.equal((await run('instance', 'stop', '--all', 'web1')).status, 2);
 });
 
-test('destructive commands name what is lost, and ask: y goes on, anything else is status 13', async () => {
+test('a destructive command says what would be lost, and exits with 13 unless it is confirmed', async () => {
   const silent = await run('instance', 'remove', 'web1');
   assert.equal(silent.status, 13);
   assert.match(silent.err, /web1 \(running on n1\); its disks will be deleted \(2048 MiB, sharedfile\)/);
@@ -306,7 +306,7 @@ test('destructive commands name what is lost, and ask: y goes on, anything else 
   }
 });
 
-test('a question that was not answered names the option that spares it', async () => {
+test('an unanswered confirmation prompt names the option that skips it', async () => {
   assert.match(
     (await run('instance', 'startup', 'web1', 'db1')).err,
     /^Try: the same command with --force-multiple$/m,
@@ -315,12 +315,12 @@ test('a question that was not answered names the option that spares it', async (
   assert.match((await run('instance', 'remove', 'web1')).err, /^Try: the same command with --force$/m);
 });
 
-test('times for guests to shut down have units', async () => {
+test('the shutdown timeout accepts a unit', async () => {
   await run('instance', 'stop', 'web1', '--timeout', '5m');
   assert.deepEqual(submitted(), [{ OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name: 'web1', timeout: 300 }]);
 });
 
-test('a question before a move names what is there: a mistyped name is refused first', async () => {
+test('the prompt before a move names the nodes, and an unknown name is refused before it', async () => {
   for (const verb of ['migrate', 'failover']) {
     const asked = await run('instance', verb, 'web1');
     assert.equal(asked.status, 13);
@@ -363,7 +363,7 @@ test('the question before a migration announces a new replica', async () => {
   }
 });
 
-test('a failed job: reason, advice, status 1; a canceled one likewise', async () => {
+test('a failed or canceled job exits with status 1, and a failure prints its reason and advice', async () => {
   agent.handle('job.watch', () =>
     fakeJob(40, 'error', { result: ['OpPrereqError', ['Instance web1 is not known', 'unknown_entity']] }),
   );
@@ -430,7 +430,7 @@ test('a submission is retried over a new connection with the same request id, an
   assert.match(err, /retrying in 0\.1 s/);
 });
 
-test('what was refused is not retried', async () => {
+test('a refused submission is not retried', async () => {
   agent.handle('submit', () => {
     throw new FakeError('refused', 'the queue is full');
   });
@@ -438,7 +438,7 @@ test('what was refused is not retried', async () => {
   assert.equal(agent.requests.length, 1);
 });
 
-test('a watched job: each log line once, also over a broken connection; progress only on a terminal', async () => {
+test('a job’s log lines are printed once despite a reconnect, and progress only on a terminal', async () => {
   const line = (serial: number, text: string, kind = 'message') => [serial, [60, 0], kind, text];
   let calls = 0;
   agent.handle('job.watch', ({ event, drop }) => {
@@ -462,7 +462,7 @@ test('a watched job: each log line once, also over a broken connection; progress
   assert.ok(live.err.includes('install: unpacking [##########..........]  50 %, 3 s left'), live.err);
 });
 
-test('a wait is told once without a terminal, and a restart is the last line', async () => {
+test('without a terminal, a wait is printed once, and the warning about a restart comes last', async () => {
   const text = 'waiting up to 120 s for instance web1 to shut down on node n2';
   agent.handle('job.watch', ({ event }) => {
     for (const eta_s of [115, 110])
@@ -476,7 +476,7 @@ test('a wait is told once without a terminal, and a restart is the last line', a
   );
 });
 
-test('Ctrl-C detaches: the job goes on, and how to see it again is said', async () => {
+test('Ctrl-C leaves the job running, and prints the command to watch it again', async () => {
   let press: () => void = () => undefined;
   agent.handle('job.watch', ({ event }) => {
     event({ type: 'job', job: fakeJob(40, 'running') });
@@ -494,7 +494,7 @@ test('Ctrl-C detaches: the job goes on, and how to see it again is said', async 
   assert.ok(!agent.requests.some(({ method }) => method === 'job.cancel'));
 });
 
-test('batch-create takes the names of the remote API, and says what a file should be like', async () => {
+test('batch-create accepts the field names of the remote API, and explains an invalid file', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'batch-'));
   const file = join(dir, 'many.json');
   try {

@@ -1,6 +1,6 @@
 /**
  * Mutants (deliberate bugs that a simulator must detect) in how a running guest switches to its secondary
- * disk replicas when its local ones fail (docs/internals/failed-primary.md).
+ * disk replicas when its local ones fail (docs/internals/mirror.md, "The switch to the secondary").
  */
 import type { Mutant } from './mutant.ts';
 

@@ -1,7 +1,7 @@
 /**
  * Mutants (deliberate bugs that a simulator must detect) in replica generations. A generation is a counter
  * stored with each disk replica, which reveals when the replica was replaced by an older copy
- * (docs/internals/replica-generations.md).
+ * (docs/internals/mirror.md, "Replica generations").
  */
 import type { Mutant } from './mutant.ts';
 

@@ -1,6 +1,6 @@
 /**
  * Mutants (deliberate bugs that a simulator must detect) in the handling of a mirrored guest whose local
- * storage hangs or is full (docs/internals/hung-primary.md).
+ * storage hangs or is full (docs/internals/mirror.md, "Hung storage").
  */
 import type { Mutant } from './mutant.ts';
 

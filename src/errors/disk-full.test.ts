@@ -34,7 +34,7 @@ test('other errors and the names of files do not mean no space', () => {
     assert.equal(isDiskFull(error), false, error.message);
 });
 
-test('an exceeded quota gets its name', () => {
+test('the error of an exceeded quota is named EDQUOT', () => {
   for (const error of of_node)
     assert.deepEqual(namedSystemError(error), {
       code: 'EDQUOT',

@@ -95,7 +95,7 @@ for (const [file, pattern, reason] of pinned)
       );
   });
 
-test("a released job's lack of resources is a quota or the cluster's capacity", () => {
+test("an earlier release's insufficient_resources is classified as quota or capacity", () => {
   const code = 'insufficient_resources';
   assert.deepEqual(releasedInfo('project shop would exceed its quota of memory', code), {
     reason: 'quota-exceeded',

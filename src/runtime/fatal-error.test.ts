@@ -5,7 +5,7 @@ import { fatalStatus } from './fatal-error.ts';
 
 const withCode = (code: string) => Object.assign(new Error(`${code}: write`), { code });
 
-test('a full disk is known by its code, by the words of LevelDB, and behind other errors', () => {
+test('a full disk is recognized by its error code, by LevelDB’s message, and as a cause', () => {
   for (const error of [
     withCode('ENOSPC'),
     withCode('EDQUOT'),
@@ -15,7 +15,7 @@ test('a full disk is known by its code, by the words of LevelDB, and behind othe
     assert.equal(fatalStatus(error), 71, error.message);
 });
 
-test('everything else is fatal, whatever it is', () => {
+test('any other error gets the general fatal exit status', () => {
   const circle = new Error('a circle');
   circle.cause = circle;
   for (const error of [withCode('EIO'), new Error('term went back'), circle, 'ENOSPC', undefined])

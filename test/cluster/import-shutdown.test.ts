@@ -100,7 +100,7 @@ describe('an import with --shutdown', { skip }, () => {
     return { at, changes, start, refused };
   }
 
-  test('it is refused while the guest runs, if any place on the way lacks the space', async () => {
+  test('the import is refused before the shutdown if any storage that it needs lacks space', async () => {
     const { refused } = guest(120);
     await refused('-t file -n n1 --test-boot', /not enough space in .* on node n1.* 240 MiB for disks/);
     const { disk_dir } = lab().node('n2');
@@ -118,7 +118,7 @@ describe('an import with --shutdown', { skip }, () => {
     );
   });
 
-  test('it is refused while the guest runs, if the catalog would not take its disks', async () => {
+  test('the import is refused before the shutdown if the catalog would reject its disks', async () => {
     await run('filter add --action REJECT --predicates [["opcode",["=","OP_ID","OP_IMAGE_ADD"]]]');
     await guest(4).refused('-t file -n n2', /cannot import web1/, true);
   });

@@ -26,18 +26,15 @@ test('a replaced replica is kept until its successor is in sync', { timeout: 600
   const data = Buffer.alloc(40 << 20);
   for (const mib of [0, 17, 39]) randomBytes(1 << 20).copy(data, mib << 20);
 
-  await t.test(
-    'what is written to the activated disk of a stopped instance reaches its secondary',
-    async () => {
-      await skein(`instance add -t mirror -n n1:n2 -s 40m --no-install --no-nics -B memory=128 ${instance}`);
-      await inSync(lab, 'n3');
-      await skein(`instance activate-disks ${instance}`);
-      writeFileSync(join(folder('n1'), imageNames(folder('n1'))[0]!), data, { flag: 'r+' });
-      await skein(`instance deactivate-disks ${instance}`);
-      await inSync(lab, 'n3');
-      assert.ok(has('n2', data));
-    },
-  );
+  await t.test('a write to the activated disk of a stopped instance reaches its secondary', async () => {
+    await skein(`instance add -t mirror -n n1:n2 -s 40m --no-install --no-nics -B memory=128 ${instance}`);
+    await inSync(lab, 'n3');
+    await skein(`instance activate-disks ${instance}`);
+    writeFileSync(join(folder('n1'), imageNames(folder('n1'))[0]!), data, { flag: 'r+' });
+    await skein(`instance deactivate-disks ${instance}`);
+    await inSync(lab, 'n3');
+    assert.ok(has('n2', data));
+  });
 
   await t.test('the former node deletes its replica when the new one has the data', async () => {
     await skein(`instance replace-disks -n n3 ${instance}`);
@@ -46,7 +43,7 @@ test('a replaced replica is kept until its successor is in sync', { timeout: 600
   });
 
   // Nothing is copied while the disks are activated.
-  await t.test('--early-release deletes it before that', async () => {
+  await t.test('--early-release deletes the former replica before the new one has the data', async () => {
     await skein(`instance activate-disks ${instance}`);
     await skein(`instance replace-disks --early-release -n n2 ${instance}`);
     await isDeletedOn('n3');

@@ -27,7 +27,7 @@ import {
 const clients = 200;
 const jobs_of_each = 5;
 const instances = 20;
-/** The limit for an agent's peak memory, which is twice the measured value (docs/internals/testing.md). */
+/** The limit for an agent's peak memory, which is twice the measured value. */
 const most_rss_mib = 512;
 const headers = {
   'content-type': 'application/json',
@@ -116,7 +116,7 @@ function peakMib(lab: Lab, name: string): number {
   return Math.round(Number(/^VmHWM:\s+(\d+) kB/m.exec(status)![1]) / 1024);
 }
 
-test(`${clients} clients, ${clients * jobs_of_each} jobs, and the leader killed among them`, {
+test(`${clients * jobs_of_each} jobs of ${clients} clients each run once although the leader is killed`, {
   timeout: 300_000,
 }, async (t) => {
   // Use the default leases. On a busy machine the short, scaled ones may expire, and a job for a lost host

@@ -15,7 +15,7 @@ import { cli, cliOk, type Lab, leaderOf, othersThan, rowOf, suiteLab, waitUntil 
 import { countOnConsole, runInGuest, runsOnce } from './support-guest.ts';
 import { addMirrored, imagesOf, inSync, instance, processOf } from './support-mirror.ts';
 
-describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
+describe('the replicas of a mirrored disk', { timeout: 600_000 }, () => {
   const started = suiteLab({ hypervisor: 'kvm' });
   let lab: Lab;
   let leader: string;
@@ -37,7 +37,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     return one[0]!;
   }
 
-  test('both copies are the same once it is down; the next start copies none of that, on either host, nor after a crash', async (t) => {
+  test('the replicas are identical after a shutdown, and no restart, failover or crash copies them in full', async (t) => {
     await inSync(lab, leader);
     /**
      * Returns the bytes that the secondary's NBD export has written and read since its start, or null if
@@ -93,7 +93,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     );
   });
 
-  test('a byte that differs is found, where it is; the second copy made anew, there is none', async () => {
+  test('verify-disks finds a differing byte at its offset, and replace-disks repairs it', async () => {
     const verify = () => cli(lab, leader, ['instance', 'verify-disks', instance], { timeout_ms: 180_000 });
     await inSync(lab, leader);
     const well = await verify();
@@ -125,7 +125,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     assert.equal((await verify()).code, 0);
   });
 
-  test('a disk grows while its guest runs, and so do both copies', async () => {
+  test('both replicas grow when the disk of a running guest is grown', async () => {
     const { pid } = await runsOnce(lab, leader, instance);
     await cliOk(lab, leader, ['instance', 'grow-disk', instance, '0', '16m']);
     const files = guestFiles(join(lab.node(home).run_dir, 'kvm'), instance);
@@ -147,7 +147,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     assert.equal((await runsOnce(lab, leader, instance)).pid, pid);
   });
 
-  test('a disk comes while the guest runs, is soon on both hosts, and goes along to the other one', async () => {
+  test('a hotplugged disk is mirrored to both hosts, also after a migration', async () => {
     const { pid } = await runsOnce(lab, leader, instance);
     const modify = (...argv: readonly string[]) =>
       cli(lab, leader, ['instance', 'modify', ...argv, instance], { timeout_ms: 120_000 });
@@ -179,7 +179,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     assert.deepEqual(begins(), ['again', 'again']);
   });
 
-  test('a guest whose own copy answers an error is taken to the other by repair, with what it wrote', async () => {
+  test('a guest whose primary replica fails moves to its secondary, and keeps its writes', async () => {
     const bad = String((await rowOf(lab, leader, 'instance', instance)).pnode);
     const good = bad === home ? second : home;
     const sector = 120_000;

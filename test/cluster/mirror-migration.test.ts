@@ -150,7 +150,7 @@ describe('live migration on mirrored disks', { timeout: 720_000 }, () => {
     await inSync(lab, leader);
   });
 
-  test('a guest that writes all the time goes to its second copy and back; it never boots, and no record is missing', async (t) => {
+  test('a busy guest migrates to its secondary and back, without a reboot or a lost record', async (t) => {
     await typeInto(lab, leader, writer());
     const records = new Set<number>();
     for (const [from, to] of [

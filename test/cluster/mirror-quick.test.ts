@@ -19,7 +19,7 @@ import { imagesOf, inSync, instance, processOf } from './support-mirror.ts';
 const size_mib = 128;
 const timeout_ms = 30_000;
 
-describe('protection without a comparison', () => {
+describe('replicas return to sync without a full comparison', () => {
   const lab = suiteLab({ hypervisor: 'kvm', lease: 'default' });
   let home = 'n2';
   const run = (line: string) => cliOk(lab(), 'n1', line.replace('VM', instance).split(' '));
@@ -78,7 +78,7 @@ describe('protection without a comparison', () => {
     await writes();
   });
 
-  test('after a growth and a hotplug under the running guest', async (t) => {
+  test('no comparison follows a grow-disk or a hotplug while the guest runs', async (t) => {
     const first = pid();
     for (const amount of ['1m', '7m'])
       await skipsComparison(t, () => run(`instance grow-disk VM 0 ${amount}`));
@@ -87,13 +87,13 @@ describe('protection without a comparison', () => {
     await stopAndCompare();
   });
 
-  test('after a growth of the stopped instance', async (t) => {
+  test('no comparison follows a grow-disk of the stopped instance', async (t) => {
     await run('instance grow-disk VM 0 1m');
     assert.equal((await row()).mirror, 'in sync');
     await skipsComparison(t, () => run('instance startup VM'));
   });
 
-  test('after a power-off of a guest that has migrated, and after a reboot that ends QEMU', async (t) => {
+  test('no comparison follows a power-off after a migration, or a reboot that ends QEMU', async (t) => {
     await run('instance migrate -f VM');
     home = 'n3';
     await inSync(lab(), 'n1');
@@ -102,7 +102,7 @@ describe('protection without a comparison', () => {
     await skipsComparison(t, () => untilRestarted(() => query('system_reset')));
   });
 
-  test('with user_shutdown, the guest stays down each time', async (t) => {
+  test('with user_shutdown, the guest stays down each time, and starts without a comparison', async (t) => {
     await run('cluster modify --user-shutdown yes -H kvm:user_shutdown=true');
     for (let round = 0; round < 2; round += 1) {
       await powerOffInside(lab(), home, instance);
@@ -111,7 +111,7 @@ describe('protection without a comparison', () => {
     }
   });
 
-  test('after a panic while the agent is away, which is no shutdown by the user', async (t) => {
+  test('a guest that panics while the agent is down restarts without a comparison', async (t) => {
     await skipsComparison(t, () =>
       untilRestarted(async () => {
         await killAgent(lab(), home);
@@ -121,7 +121,7 @@ describe('protection without a comparison', () => {
     assert.match(await run('instance why VM'), /its kernel panicked/);
   });
 
-  test('but not if the agent dies between two mirror jobs', async (t) => {
+  test('the replicas end up identical if the agent dies between two mirror jobs', async (t) => {
     const first = pid();
     const api = await connectApi(lab().node(home).socket);
     const agent = await api.call('status', {}, { timeout_ms }).finally(() => api.close());

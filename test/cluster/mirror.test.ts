@@ -58,14 +58,14 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     await addMirrored(lab, leader, home, second);
   });
 
-  test('what is missing on the second host is brought there; the listing says so', async () => {
+  test('a new secondary replica gets in sync, and the listings show its node', async () => {
     await inSync(lab, leader);
     const row = await rowOf(lab, leader, 'instance', instance);
     assert.deepEqual([row.pnode, row.snodes], [home, [second]]);
     assert.equal((await rowOf(lab, leader, 'node', second)).sinst_cnt, 1);
   });
 
-  test('the gate, then the export of the copy are killed: the same guest goes on, and both copies count again', async () => {
+  test('the guest keeps running and the replicas resync after the gate or the export is killed', async () => {
     const { pid } = await runsOnce(lab, leader, instance);
     await killHard(processOf(lab, home, 'gate', '--control'));
     await countOnConsole(lab, leader, instance);
@@ -76,7 +76,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     assert.equal((await runsOnce(lab, leader, instance)).pid, pid);
   });
 
-  test('the second host loses power: the guest goes on without, and has its second copy back', async () => {
+  test('the guest keeps running if its secondary loses power, and the replica resyncs later', async () => {
     const { pid } = await runsOnce(lab, leader, instance);
     await labPowerOff(lab, second);
     await behind(lab, leader, second);
@@ -92,7 +92,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     assert.equal((await runsOnce(lab, leader, instance)).pid, pid);
   });
 
-  test('its host dies: it goes on where the other copy is, with all that it ever said', async (t) => {
+  test('the guest fails over with all acknowledged writes if its host dies', async (t) => {
     await countOnConsole(lab, leader, instance);
     await killHost(lab.node(home));
     const said = numbersSaid(lab, home).at(-1)!;
@@ -111,7 +111,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     [home, second] = [second, home];
   });
 
-  test('its host is cut off from all others: nothing that it says there is lost elsewhere', async (t) => {
+  test('the guest fails over with all acknowledged writes if its host is cut off', async (t) => {
     await countOnConsole(lab, leader, instance);
     await labCut(lab, home);
     t.after(() => labHeal(lab, home));
@@ -130,7 +130,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     [home, second] = [second, home];
   });
 
-  test('the second host stays away: another one gets a copy, without a person', async () => {
+  test('automatic repair replaces the secondary replica if its host stays down', async () => {
     const { pid } = await runsOnce(lab, leader, instance);
     await cliOk(lab, leader, ['cluster', 'modify', '--ha', 'fix_storage_after_ms=8000']);
     await labPowerOff(lab, second);
@@ -150,7 +150,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     second = leader;
   });
 
-  test('another second host: copied while the guest runs; the former one has nothing left', async () => {
+  test('replace-disks moves the secondary replica of a running guest, and deletes the old one', async () => {
     const { pid } = await runsOnce(lab, leader, instance);
     const next = lab.nodes.map(({ name }) => name).find((name) => name !== home && name !== second)!;
     await waitUntil(
@@ -165,7 +165,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     second = next;
   });
 
-  test('the switch is off for longer than any lease: the guest stands still with a write under way, and the same one goes on', async (t) => {
+  test('the guest is paused during a network outage longer than the lease, and then resumes', async (t) => {
     const { pid } = await runsOnce(lab, leader, instance);
     const counted = await countOnConsole(lab, leader, instance);
     const hosts = lab.nodes.map(({ name }) => name);
@@ -184,7 +184,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     assert.equal((await runsOnce(lab, leader, instance)).pid, pid);
   });
 
-  test('both copies are the same once it is down; removed, nothing is left', async () => {
+  test('the replicas are identical after a shutdown, and a removal deletes both', async () => {
     await inSync(lab, leader);
     await cliOk(lab, leader, ['instance', 'shutdown', '--timeout', '20', instance], { timeout_ms: 120_000 });
     const [one, other] = [imagesOf(lab, home), imagesOf(lab, second)];

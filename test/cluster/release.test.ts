@@ -20,10 +20,10 @@ const lease_ms = 20_000;
  */
 const most_after_release_ms = 6_000;
 
-describe('released', { timeout: 500_000 }, () => {
+describe('self-fencing', { timeout: 500_000 }, () => {
   const started = suiteLab({ lease: 'default', hypervisor: 'kvm' });
 
-  test('an agent hangs: it is replaced, and the guest runs on; so does the next: it is given up, and begins elsewhere', async (t) => {
+  test('a guest survives one hung agent, but is self-fenced and fails over if every agent hangs', async (t) => {
     const lab = started();
     const leader = await leaderOf(lab);
     const [host = ''] = othersThan(lab, leader);

@@ -138,7 +138,7 @@ test(
   },
 );
 
-test('today’s keeper', options, async (t) => {
+test('the current keeper keeps the guests through reloads of the agent', options, async (t) => {
   const { lab, installation } = await withReleasedLab(t, null);
   const names = Object.keys(guests);
   await startGuests(lab, names);

@@ -150,7 +150,7 @@ const machineArguments = (dir: string): readonly string[] => [
   `if=virtio,format=raw,cache=unsafe,file=${join(dir, 'disk.img')}`,
 ];
 
-test('a keeper that stands still has its host reset within the recorded time; an agent alone does not', {
+test('the watchdog resets the host in the recorded time if the keeper hangs, but not for the agent alone', {
   skip: await missing(),
   timeout: 595_000,
 }, async (t) => {

@@ -68,7 +68,7 @@ describe('the burn-in guest', { skip, concurrency: 3 }, () => {
     await assert.rejects(client.check(), damageAt(12 * mib - 512));
   });
 
-  test('accepts a torn record in flight, but finds a lost write and other damage', async (t) => {
+  test('the guest accepts a torn record in flight, but finds a lost write and other damage', async (t) => {
     // On a disk of the minimum size, the guest's records are in consecutive sectors.
     const disk = newDisk(t, least_disk_mib);
     const machine = await boot(t, disk);
@@ -93,7 +93,7 @@ describe('the burn-in guest', { skip, concurrency: 3 }, () => {
     await assert.rejects(checkWith(late, header_offset, Buffer.alloc(mib, 1)), damageAt(header_offset));
   });
 
-  test('does not overwrite damage, and remembers it', async (t) => {
+  test('the guest does not overwrite damage, and still reports it after a repair', async (t) => {
     const disk = newDisk(t, least_disk_mib);
     const machine = await boot(t, disk);
     await machine.client.initialize(7);

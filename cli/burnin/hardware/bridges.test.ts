@@ -37,7 +37,7 @@ test('a host fails if one of its bridges does, or if it does not answer', async 
   });
 });
 
-test('what the check cannot tell is listed as not tested, and is neither a pass nor a failure', async () => {
+test('a bridge that cannot be checked is listed as not tested, and neither passes nor fails', async () => {
   const unknown = { bridge: 'br0', state: 'unknown', reason: 'no other node could test it' };
   const { results, skipped } = await runWith({ n1: [unknown], n2: [unknown], n3: null });
   assert.deepEqual(results, []);
@@ -47,7 +47,7 @@ test('what the check cannot tell is listed as not tested, and is neither a pass 
   ]);
 });
 
-test('the options for networks apply', async () => {
+test('the bridge check uses the given link and VLAN, and is left out if guests have no NICs', async () => {
   const nic_params = { link: 'br1', vlan: 10, mac: 'generate' };
   assert.deepEqual((await runWith({ n1: [works] }, { nic_params })).asked, [{ link: 'br1', vlan: '10' }]);
   assert.deepEqual((await runWith({ n1: [works] }, { nics: false })).asked, []);

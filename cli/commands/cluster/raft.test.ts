@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { raftLines } from './raft.ts';
 
-test('raft status: one line a member, with the reason; what is waited for comes last', () => {
+test('raft status prints a line with the status of each member, and last what the voters wait for', () => {
   const well = { lag: 0, silent_for_ms: 0, fault: '', role: 'voter', why: 'votes' } as const;
   const members = [
     { ...well, member: 1, name: 'n1', role: 'leader' },

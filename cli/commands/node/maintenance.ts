@@ -165,7 +165,7 @@ export const register: Register = (program, wrap) => {
     .description('drain, reboot, check and refill each host, as one job that pauses if there is a problem')
     .option(
       '--reboot-by <how>',
-      'script: each node runs /etc/skein/reboot-node; oob: power cycle through the node’s oob_program; manual: you reboot each host',
+      'script: each node runs /etc/skein/reboot-node; oob: power cycle through the node’s BMC or oob_program; manual: you reboot each host',
       'script',
     )
     .option('-f, --force', 'do not ask for confirmation before rebooting all nodes')

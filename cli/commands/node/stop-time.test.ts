@@ -38,7 +38,7 @@ async function goDown(minutes: number | null, env: Record<string, string>): Prom
   ];
 }
 
-test('the unit has the timeout that the command assumes, and lets it ask for more', () => {
+test('the systemd unit has the stop timeout that go-down assumes, and lets go-down extend it', () => {
   const unit = readFileSync(new URL('../../../scripts/skeind.service', import.meta.url), 'utf8');
   assert.match(unit, new RegExp(`^TimeoutStopSec=${unit_timeout_s / 60}min$`, 'm'));
   assert.match(unit, /^NotifyAccess=exec$/m);

@@ -63,7 +63,7 @@ async function fetched(file: SourceFile, path: string, limit = Infinity) {
   return bytes;
 }
 
-test('a chain arrives in its current state, and an earlier copy is used only while that lasts', async (t) => {
+test('a backing chain is copied in its current state, and a copy is reused until the source changes', async (t) => {
   const { sh, imported, said } = rig(t);
   sh(`head -c 3M /dev/urandom > base
     qemu-img create -f qcow2 -F raw -b base middle; qemu-io -c 'write -P 1 0 1M' middle
@@ -84,7 +84,7 @@ test('a raw disk stays raw, whichever header its guest has written', async (t) =
   }
 });
 
-test('images that lead elsewhere, or that cannot be read whole, are refused with the cause', async (t) => {
+test('an image that refers to foreign files or is unreadable is refused with the cause', async (t) => {
   const { sh, imported } = rig(t);
   sh('echo secret > ../other; ln -s ../other link');
   const create = 'qemu-img create -f qcow2';

@@ -30,7 +30,7 @@ const sample = domainXml(
   <os firmware='efi'><type machine='pc-q35-7.2'>hvm</type><loader secure='yes'/></os>`,
 );
 
-test('a domain keeps its hardware, and names what is lost', () => {
+test('a translated domain keeps its hardware, and the settings that are left out are listed', () => {
   const { machine, disks, nvram, tpm_path } = read(sample);
   assert.deepEqual(machine, {
     name: 'web1',
@@ -84,7 +84,7 @@ test("absent settings have libvirt's defaults", () => {
   );
 });
 
-test('the first bus boots, even if a CD-ROM drive has put it first', () => {
+test('disks are ordered by the bus that appears first, even if a CD-ROM drive put it first', () => {
   const drive = "<disk device='cdrom'><target dev='hdc'/></disk>";
   const devices = ['vdaa', 'hda', 'vdz'].map((target) => diskXml('/a.raw', target)).join('');
   const { disks, machine } = read(domainXml(drive + devices));
@@ -119,7 +119,7 @@ test('what cannot be imported is refused with its cause', () => {
   for (const [text, cause] of cases) assert.throws(() => read(text), cause);
 });
 
-test('the ways of saving a file make no difference, and a truncated file is refused', () => {
+test('the encoding and layout of the XML file make no difference, and a truncated file is refused', () => {
   const forms = {
     ...untidyForms(sample),
     declared: Buffer.from(`<?xml version="1.0"?>\n<!-- a -->${sample}`),

@@ -109,7 +109,7 @@ test('an IDE disk of a q35 machine is a SATA disk to the guest', () => {
   assert.equal(read('machine: q35\nide0: a:b').machine.disks[0]?.bus, 'sata');
 });
 
-test('losses are named without their secrets', () => {
+test('settings that are left out are listed without their secrets', () => {
   for (const [line, loss] of [
     ['unused3: a:b', /^unused disks \(unused3\)$/],
     ['cdrom: a:iso/x.iso,media=cdrom', /^CD-ROMs \(ide2\)$/],

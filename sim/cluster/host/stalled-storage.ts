@@ -1,7 +1,7 @@
 /**
  * Simulates hosts whose storage for mirrored disks hangs or is full, and checks that a killed guest which
- * cannot exit does no harm (docs/internals/hung-primary.md). A hang is of the worst kind: it stops QEMU in
- * the middle of a request to the disk gate, the process that replicates the guest's writes.
+ * cannot exit does no harm (docs/internals/mirror.md, "Hung storage"). A hang is of the worst kind: it stops
+ * QEMU in the middle of a request to the disk gate, the process that replicates the guest's writes.
  */
 
 import type { StateView } from '../../../src/config/api.ts';

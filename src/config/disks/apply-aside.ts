@@ -1,7 +1,7 @@
 /**
  * Records the secondary replicas that are set aside while their successors are built on the same node
- * (docs/internals/replacing-replicas.md). A node renames a replica only while the disk lists that node as
- * stale, so that no primary writes to it.
+ * (docs/internals/deletion.md, "Setting a replica aside"). A node renames a replica only while the disk lists
+ * that node as stale, so that no primary writes to it.
  */
 
 import { disksOf } from '../copies/survivors.ts';

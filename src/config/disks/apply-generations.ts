@@ -1,7 +1,7 @@
 /**
  * The commands that record the generations of mirrored replicas. A generation is a counter that is stored
  * both with a replica and in the Raft log, so that an outdated copy can be detected
- * (docs/internals/replica-generations.md).
+ * (docs/internals/mirror.md, "Replica generations").
  */
 
 import * as z from 'zod';

@@ -1,6 +1,6 @@
 /**
  * The command that switches an instance to its secondary replicas after its primary storage has failed
- * (docs/internals/failed-primary.md).
+ * (docs/internals/mirror.md, "The switch to the secondary").
  */
 
 import * as z from 'zod';

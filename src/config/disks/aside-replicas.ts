@@ -1,6 +1,6 @@
 /**
  * Functions on secondary replicas that are set aside under another name, while their successors are built on
- * the same node (docs/internals/replacing-replicas.md). They have no side effects.
+ * the same node (docs/internals/deletion.md, "Setting a replica aside"). They have no side effects.
  */
 
 import type { Disk, Instance } from '../model.ts';

@@ -1,7 +1,8 @@
 /**
- * What the Raft log knows about the age of mirrored replicas (docs/internals/replica-generations.md). A
- * generation is a counter that is stored both with a replica and in the Raft log. A replica is "outdated"
- * while its storage does not show the recorded generation. The owner is the instance's primary node.
+ * What the Raft log knows about the age of mirrored replicas
+ * (docs/internals/mirror.md, "Replica generations"). A generation is a counter that is stored both with a
+ * replica and in the Raft log. A replica is "outdated" while its storage does not show the recorded
+ * generation. The owner is the instance's primary node.
  */
 
 import type { Disk, DiskMirror, Instance, ReplicaFault, ReplicaGeneration } from '../model.ts';

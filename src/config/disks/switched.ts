@@ -1,7 +1,7 @@
 /**
  * An instance is "switched" when its primary storage has failed and its guest uses only the secondary
- * replicas (docs/internals/failed-primary.md). It is the only state in which the replicas of the owner (the
- * primary node) are not in sync, and it ends with the next change of owner.
+ * replicas (docs/internals/mirror.md, "The switch to the secondary"). It is the only state in which the
+ * replicas of the owner (the primary node) are not in sync, and it ends with the next change of owner.
  */
 
 import { usesDiskGate } from '../disk-templates.ts';

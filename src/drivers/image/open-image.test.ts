@@ -100,7 +100,7 @@ test('an image that refers to another file is refused', { skip }, async (t) => {
     await refused(make(command), /it refers to other files/);
 });
 
-test('what is no disk image, or a damaged one, is refused with the reason', { skip }, async (t) => {
+test('a file that is not a disk image, or is damaged, is refused with the reason', { skip }, async (t) => {
   const { make, refused, written } = await withVolume(t);
   await refused('/nowhere', /image \/nowhere: ENOENT/);
   await refused('/dev/zero', /expected a regular file/);

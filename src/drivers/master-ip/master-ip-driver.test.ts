@@ -62,7 +62,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
   };
 
   for (const params of [v4, v6]) {
-    test(`built-in script, IPv${params.family}: on and off, each twice, usable at once`, async () => {
+    test(`the built-in script adds and removes an IPv${params.family} address idempotently`, async () => {
       await network();
       assert.equal(await driver.holds(params), false);
       await driver.start(params);
@@ -81,7 +81,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
     });
   }
 
-  test('an address that was not put there by the script goes, even with another prefix; others of its subnet stay', async () => {
+  test('stop removes the master IP even with another prefix, and keeps the rest of its subnet', async () => {
     await network();
     await ip('addr', 'flush', 'dev', 'eth0', 'scope', 'global');
     await driver.start({ ...v4, netmask: 24 });
@@ -94,7 +94,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
     assert.equal(await driver.holds(v4), false);
   });
 
-  test('the neighbours are told, in the background', async () => {
+  test('start announces the master IP to the neighbours', async () => {
     await network();
     // Count the packets that arrive at peer0. The announcements continue after `start` has returned.
     const received = async (): Promise<number> =>
@@ -111,7 +111,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
     }
   });
 
-  test('start is fast', async (t) => {
+  test('start does not wait for the announcements', async (t) => {
     await network();
     const times_ms: number[] = [];
     for (let round = 0; round < 10; round += 1) {
@@ -166,7 +166,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
     await ip('link', 'set', 'peer0', 'up');
   });
 
-  test('a stop that fails or hangs: the address is removed directly, and the error says both', async (t) => {
+  test('the address is removed directly if the stop script fails or hangs, and the error says so', async (t) => {
     await network();
     const failing = await script(t, 'echo broken >&2; exit 5');
     const hanging = await script(t, 'sleep 300');
@@ -198,7 +198,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
     await stopping;
   });
 
-  test('a start that hangs is killed; a missing script or device is told', async (t) => {
+  test('a start script that hangs times out, and a missing script or device is reported', async (t) => {
     await network();
     const { path } = await script(t, 'sleep 300');
     const hasty = createMasterIpDriver({ timeout_ms: 300 });

@@ -39,7 +39,7 @@ const program = `
   console.log(JSON.stringify({ said, errors }));
 `;
 
-test('a copy may be tried again where there is room for what it has no blocks for yet', {
+test('a resync may be retried only if the storage is writable and has space for the replica’s holes', {
   skip,
 }, async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'room-'));

@@ -113,7 +113,7 @@ class Pair {
   }
 }
 
-test('mirrored disks between two hosts', { skip: await missing() }, async (t) => {
+test('the driver mirrors a disk between two hosts', { skip: await missing() }, async (t) => {
   const pair = new Pair(t);
   const { one, two } = pair;
 
@@ -123,7 +123,7 @@ test('mirrored disks between two hosts', { skip: await missing() }, async (t) =>
   });
 
   await t.test(
-    'held until it is known where the replica is; released under an epoch of its own',
+    'a write waits while the secondary is unknown, and gets EIO once the epoch is released',
     async () => {
       await one.driver.lead(pair.spec(1, one), null);
       assert.equal((await pair.primary()).mode, 'hold');
@@ -136,7 +136,7 @@ test('mirrored disks between two hosts', { skip: await missing() }, async (t) =>
   );
 
   await t.test(
-    'relayed: on both; and the release of that epoch is over, for every later life, too',
+    'a relayed write reaches the secondary, and its epoch cannot be released even after a restart',
     async () => {
       await pair.follow(1);
       await one.driver.relay(disk, 1);
@@ -162,7 +162,7 @@ test('mirrored disks between two hosts', { skip: await missing() }, async (t) =>
     }
   });
 
-  await t.test('the export dies: writes wait, and go on once it follows again', async () => {
+  await t.test('writes wait while the export is dead, and continue when it is back', async () => {
     await two.keeper.kill(`export/${disk}`, timeout_ms);
     const asked = pair.write(4);
     await pair.waits();
@@ -171,44 +171,50 @@ test('mirrored disks between two hosts', { skip: await missing() }, async (t) =>
     assert.equal(pair.replicated(), 4);
   });
 
-  await t.test('the gates die: told again, they go on; no export of a former life is used', async () => {
-    const tagOf = async () => (await two.keeper.list()).find(({ name }) => name === `export/${disk}`)?.tag;
-    const before = await tagOf();
-    await two.keeper.kill('gate', timeout_ms);
-    await one.keeper.kill('gate', timeout_ms);
-    assert.deepEqual(await one.driver.status(), []);
-    const asked = pair.write(5);
-    await pair.follow(1);
-    assert.equal((await pair.primary()).mode, 'hold');
-    await one.driver.relay(disk, 1);
-    assert.equal(await asked, 0);
-    assert.equal(pair.replicated(), 5);
-    assert.notEqual(await tagOf(), before);
-  });
+  await t.test(
+    'writes continue after both gates are killed and set up again, with a new export',
+    async () => {
+      const tagOf = async () => (await two.keeper.list()).find(({ name }) => name === `export/${disk}`)?.tag;
+      const before = await tagOf();
+      await two.keeper.kill('gate', timeout_ms);
+      await one.keeper.kill('gate', timeout_ms);
+      assert.deepEqual(await one.driver.status(), []);
+      const asked = pair.write(5);
+      await pair.follow(1);
+      assert.equal((await pair.primary()).mode, 'hold');
+      await one.driver.relay(disk, 1);
+      assert.equal(await asked, 0);
+      assert.equal(pair.replicated(), 5);
+      assert.notEqual(await tagOf(), before);
+    },
+  );
 
-  await t.test('closed: the former primary gets in no more, whoever begins anew', async () => {
-    await two.driver.close(disk, 1);
-    assert.equal(
-      (await two.keeper.list()).some(({ name }) => name === `export/${disk}`),
-      false,
-    );
-    const asked = pair.write(6);
-    await pair.waits();
-    two.again();
-    await assert.rejects(pair.follow(1), /fenced up to epoch 1/);
-    assert.equal(pair.replicated(), 5);
-    // In a new epoch, the primary first continues without the secondary replica, and then replicates to it
-    // again.
-    await one.driver.lead(pair.spec(2, one), null);
-    await one.driver.release(disk, 2);
-    assert.equal(await asked, 5);
-    await pair.follow(2);
-    await one.driver.relay(disk, 2);
-    assert.equal(await pair.write(7), 0);
-    assert.equal(pair.replicated(), 7);
-  });
+  await t.test(
+    'a closed replica refuses its former primary, even after a restart, until a new epoch',
+    async () => {
+      await two.driver.close(disk, 1);
+      assert.equal(
+        (await two.keeper.list()).some(({ name }) => name === `export/${disk}`),
+        false,
+      );
+      const asked = pair.write(6);
+      await pair.waits();
+      two.again();
+      await assert.rejects(pair.follow(1), /fenced up to epoch 1/);
+      assert.equal(pair.replicated(), 5);
+      // In a new epoch, the primary first continues without the secondary replica, and then replicates to it
+      // again.
+      await one.driver.lead(pair.spec(2, one), null);
+      await one.driver.release(disk, 2);
+      assert.equal(await asked, 5);
+      await pair.follow(2);
+      await one.driver.relay(disk, 2);
+      assert.equal(await pair.write(7), 0);
+      assert.equal(pair.replicated(), 7);
+    },
+  );
 
-  await t.test('what is there is not written again, where both hosts were told to compare', async () => {
+  await t.test('unchanged data is not written again if both hosts were told to compare', async () => {
     const isWritten = async (): Promise<boolean> => {
       utimesSync(two.image, 0, 0);
       assert.equal(await pair.client.write(0, readFileSync(two.image)), 0);
@@ -230,7 +236,7 @@ test('mirrored disks between two hosts', { skip: await missing() }, async (t) =>
     await pair.follow(4);
   });
 
-  await t.test('a copy of another size is refused; a disk that is gone is forgotten', async () => {
+  await t.test('a replica of the wrong size is refused, and a removed disk is forgotten', async () => {
     const wrong = { ...pair.spec(4, two), size_bytes: size_bytes / 2 };
     await assert.rejects(two.driver.follow(wrong, '0'.repeat(64)), /has 1048576 bytes, expected 524288/);
     await two.driver.forget(disk);

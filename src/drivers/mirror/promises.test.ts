@@ -15,7 +15,7 @@ function directory(t: TestContext): string {
   return dir;
 }
 
-test('are kept, and only raised', async (t) => {
+test('fencing promises survive a restart, and are never lowered', async (t) => {
   const dir = directory(t);
   const first = openPromises(join(dir, 'not there yet'));
   assert.deepEqual(await first.of('d'), { withdrawn_epoch: 0, closed_epoch: 0 });
@@ -33,7 +33,7 @@ test('are kept, and only raised', async (t) => {
   assert.deepEqual(await last.of('e'), { withdrawn_epoch: 0, closed_epoch: 9 });
 });
 
-test('that cannot be read are no reason to release anything', async (t) => {
+test('a corrupt file of promises is an error', async (t) => {
   const dir = directory(t);
   for (const text of [
     '',
@@ -46,7 +46,7 @@ test('that cannot be read are no reason to release anything', async (t) => {
   }
 });
 
-test('outlast a deleted replica until its disk is gone', async (t) => {
+test('promises outlast a deleted replica until its disk is gone', async (t) => {
   const dir = directory(t);
   const first = openPromises(dir);
   const promised = { withdrawn_epoch: 4, closed_epoch: 2 };
@@ -59,7 +59,7 @@ test('outlast a deleted replica until its disk is gone', async (t) => {
   assert.deepEqual(await next.of('present'), promised);
 });
 
-test('of deleted replicas make room in a full file', async (t) => {
+test('the promises of deleted replicas are dropped when the file is full', async (t) => {
   const dir = directory(t);
   const entries = Array.from({ length: 10_000 }, (_, n) => [
     `d${n}`,
@@ -75,7 +75,7 @@ test('of deleted replicas make room in a full file', async (t) => {
   await assert.rejects(promises.raise('newer', { closed_epoch: 1 }), /too many disks/);
 });
 
-test('from an interrupted deletion of an earlier release do not fence a disk for good', async (t) => {
+test('a deletion that an earlier release left unfinished does not fence a disk for ever', async (t) => {
   const promises = openPromises(directory(t));
   await promises.raise('d', { closed_epoch: Number.MAX_SAFE_INTEGER });
   await promises.forget('d', () => 5);

@@ -11,7 +11,7 @@ const tmpfs = 0x01021994;
 const can = (await findProgram('fincore')) !== null && (await statfs(tmpdir())).type !== tmpfs;
 const skip = can ? false : 'needs fincore (apt install util-linux-extra), and temporary files on a disk';
 
-test('what was in the page cache only is on the disk only', { skip }, async (t) => {
+test('settleCopy evicts a replica from the page cache, and keeps its data', { skip }, async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'settle-'));
   t.after(() => rm(dir, { recursive: true }));
   const [path, data] = [join(dir, 'copy'), Buffer.alloc(1 << 20, 7)];

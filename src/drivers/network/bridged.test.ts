@@ -34,18 +34,18 @@ async function links(): Promise<readonly Link[]> {
   return JSON.parse(await ip('-d', '-j', 'link', 'show')) as Link[];
 }
 
-test('names of taps fit the kernel and differ by NIC', () => {
+test('tap names fit the kernel’s limit, and differ for each NIC', () => {
   assert.match(tap, /^sk[0-9a-f]{12}$/);
   assert.notEqual(tap, tapName('another'));
 });
 
-test('user mode makes nothing', async () => {
+test('user-mode networking creates no tap', async () => {
   const driver = createUserNetworkDriver();
   assert.deepEqual(await driver.up('web1', nicSpec(), []), { ifname: null });
   await driver.down('web1', nicSpec());
 });
 
-test('VLANs as Ganeti writes them', () => {
+test('VLANs are parsed in Ganeti’s syntax', () => {
   assert.deepEqual(parseVlans('10'), { untagged: 10, tagged: [] });
   assert.deepEqual(parseVlans(':20:30'), { untagged: null, tagged: [20, 30] });
   assert.deepEqual(parseVlans('.10:20'), { untagged: 10, tagged: [20] });
@@ -67,7 +67,7 @@ await inNamespaces(import.meta.url, ['bridge', 'tc'], () => {
     await assert.rejects(driver.check(nic, known), /does not exist/);
   });
 
-  test('without the bridge: refused, naming it and the ones that exist', async () => {
+  test('a missing bridge is refused with its name and the bridges that exist', async () => {
     await assert.rejects(
       driver.up('web1', nic, []),
       /bridge "br-test" does not exist \(this host has no bridge\)/,
@@ -83,7 +83,7 @@ await inNamespaces(import.meta.url, ['bridge', 'tc'], () => {
     assert.ok(!(await links()).some((link) => link.ifname === tap));
   });
 
-  test('the tap is on the bridge, up, with its MTU and no address of its own; twice is once', async () => {
+  test('a tap is up on its bridge with the bridge’s MTU and no address, and up is idempotent', async () => {
     await ip('link', 'add', 'br-test', 'mtu', '1400', 'type', 'bridge');
     assert.equal((await driver.capabilities()).available, true);
     assert.deepEqual(await driver.up('web1', nic, []), { ifname: tap });
@@ -99,14 +99,14 @@ await inNamespaces(import.meta.url, ['bridge', 'tc'], () => {
     assert.ok(!(await links()).some((one) => one.ifname === tap));
   });
 
-  test('a VLAN on a bridge that would not keep it apart is refused', async () => {
+  test('a VLAN is refused on a bridge without VLAN filtering', async () => {
     const refusal = /vlan "10" on bridge "br-test": VLAN filtering is not enabled/;
     await assert.rejects(driver.check({ ...nic, vlan: '10' }), refusal);
     await assert.rejects(driver.up('web1', { ...nic, vlan: '10' }, []), refusal);
     assert.ok(!(await links()).some((one) => one.ifname === tap));
   });
 
-  test('a tap is in its VLANs alone; uplinks get them and keep their own; other taps do not', async (t) => {
+  test('a tap gets only its own VLANs, which are added to the uplinks but not to other taps', async (t) => {
     const filter = 'ip link set br-test type bridge vlan_filtering 1'.split(' ');
     if ((await runCommand(filter, { timeout_ms: 5_000, allow_failure: true })).code !== 0)
       return t.skip('the bridges of this kernel do not filter VLANs');
@@ -131,7 +131,7 @@ await inNamespaces(import.meta.url, ['bridge', 'tc'], () => {
     await driver.down('web1', nic);
   });
 
-  test('the operator’s script connects the tap in our place; if it fails, none is left', async (t) => {
+  test('the operator’s script connects the tap, and no tap is left if the script fails', async (t) => {
     const dir = await mkdtemp(join(tmpdir(), 'vif-'));
     t.after(() => rm(dir, { recursive: true }));
     const script = join(dir, 'kvm-vif-bridge');

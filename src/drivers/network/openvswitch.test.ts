@@ -9,7 +9,7 @@ import { tapName } from './tap.ts';
 import { answers, guest_programs, reached, said, startGuest } from './testing/guest.ts';
 
 await inNamespaces(import.meta.url, [...guest_programs, 'ovs-vswitchd'], () => {
-  test('a guest on a switch is reached in its VLAN and in no other; its port goes with it', async (t) => {
+  test('a guest on a switch is reachable only in its VLAN, and the clean-up removes its port', async (t) => {
     // Open vSwitch's daemons end with the test's namespaces, and its userspace datapath needs no kernel
     // module.
     await said('mount -t tmpfs none /run');

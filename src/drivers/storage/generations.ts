@@ -1,7 +1,7 @@
 /**
  * Formats and parses the generation of a mirrored disk's replica. A generation is an ID and a rising number
  * that are stored with the replica's data, so that a node notices if the replica was replaced, for example by
- * an earlier copy (docs/internals/replica-generations.md).
+ * an earlier copy (docs/internals/mirror.md, "Replica generations").
  */
 
 import { DriverError } from '../types.ts';

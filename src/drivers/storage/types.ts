@@ -250,7 +250,7 @@ export interface StorageDriver extends VolumeIo {
 
 /**
  * The version stamp of a mirrored replica, which reveals an outdated copy
- * (docs/internals/replica-generations.md).
+ * (docs/internals/mirror.md, "Replica generations").
  */
 export interface Generation {
   /** Identifies the replica among those of all disks and nodes. */

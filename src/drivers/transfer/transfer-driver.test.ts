@@ -61,7 +61,7 @@ const options = (compress = false): TransferOptions => ({
 });
 
 for (const compress of [false, true])
-  test(`disks arrive as they are, holes too; compressed: ${compress}`, {
+  test(`disks arrive unchanged, and their holes are not written (compressed: ${compress})`, {
     skip: without_openssl,
   }, async (t) => {
     const driver = await start(t);
@@ -155,17 +155,17 @@ const failures: readonly {
   readonly breaks?: boolean;
   readonly receiver: RegExp;
 }[] = [
-  { what: 'too little', size: 2, receiver: /received 2097152 bytes for disk 0: expected 3145728/ },
-  { what: 'too much', size: 4, receiver: /too much data for disk 0: expected 3 MiB/ },
+  { what: 'too little data', size: 2, receiver: /received 2097152 bytes for disk 0: expected 3145728/ },
+  { what: 'too much data', size: 4, receiver: /too much data for disk 0: expected 3 MiB/ },
   {
     what: 'the data of another disk',
     magic: 'other',
     receiver: /does not begin with the agreed magic string/,
   },
-  { what: 'a disk that takes nothing', breaks: true, receiver: /no space left/ },
+  { what: 'a full target disk', breaks: true, receiver: /no space left/ },
 ];
 for (const { what, size = 3, magic, breaks = false, receiver } of failures)
-  test(`both ends hear of ${what}`, { skip: without_openssl }, async (t) => {
+  test(`both ends of a transfer fail on ${what}`, { skip: without_openssl }, async (t) => {
     const driver = await start(t);
     const to = memoryDisk(0, 3);
     to.seen.fails = breaks;
@@ -199,7 +199,7 @@ async function ganetiKey(dir: string): Promise<{ readonly name: string; readonly
   return { name, cert: /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n/.exec(pem)![0] };
 }
 
-test("a volume of Ganeti's that is larger than it says is taken whole, within bounds", {
+test('a Ganeti volume that exceeds its declared size is received in full, up to a limit', {
   skip: without_openssl,
 }, async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'transfer-'));
@@ -234,7 +234,9 @@ test("a volume of Ganeti's that is larger than it says is taken whole, within bo
   );
 });
 
-test('only who was told of is let in, and only by who was told of', { skip: without_openssl }, async (t) => {
+test('the sender and the receiver each accept only the agreed certificate', {
+  skip: without_openssl,
+}, async (t) => {
   const driver = await start(t);
   const [key, other] = [await driver.addKey(), await driver.addKey()];
   const { cert, ports } = await driver.listen('web', {
@@ -261,7 +263,7 @@ test('only who was told of is let in, and only by who was told of', { skip: with
   await assert.rejects(driver.needKey(key.name), /this host has no transfer key/);
 });
 
-test('ports are closed when nobody comes, when one disk fails, and when the transfer is given up', {
+test('the ports are closed after a timeout, a failed disk and a cancellation', {
   skip: without_openssl,
 }, async (t) => {
   const driver = await start(t);
@@ -320,7 +322,7 @@ const isPending = async (promise: Promise<unknown>): Promise<boolean> =>
   (await Promise.race([promise, sleep(200, 'pending')])) === 'pending';
 
 for (const compress of [false, true])
-  test(`the last piece and the receipt wait for their callers; compressed: ${compress}`, {
+  test(`the last data waits for finish, and the receipt for confirm (compressed: ${compress})`, {
     skip: without_openssl,
   }, async (t) => {
     const { driver, received, finish } = await heldTransfer(t, compress);
@@ -356,7 +358,7 @@ test('a failure after the last byte is a refusal, and a canceled source never co
   await assert.rejects(received);
 });
 
-test('a released source gets the receipt that it knows, and the receipt of a released destination is no promise', {
+test('a source of an earlier release gets the old receipt, which does not promise a commit', {
   skip: without_openssl,
 }, async (t) => {
   const driver = await start(t);

@@ -21,7 +21,7 @@ const create: OpInput = {
   pnode: 'n2',
 };
 
-test('a no-op job costs two commits after its submission; a hundred run at once', async () => {
+test('a no-op job costs two commits after its submission, also when a hundred run at once', async () => {
   const world = createFakeWorld();
   const engine = lead(world, 1);
   const op: OpInput = { OP_ID: 'OP_TEST_DELAY', duration: 0 };
@@ -62,7 +62,7 @@ test('a large submission is read in several turns, and a held job is not read ag
   engine.stop();
 });
 
-test('at most max_running_jobs run, urgent ones start first, then by id; why says what is waited for', async () => {
+test('jobs start by priority and then by ID, and `why` says what a job waits for', async () => {
   const world = createFakeWorld();
   world.apply({ type: 'cluster-set', time: 1, changes: { max_running_jobs: 1 } });
   const delay: OpInput = { OP_ID: 'OP_TEST_DELAY', duration: 0, on_nodes: ['n1'], no_locks: false };
@@ -110,7 +110,7 @@ test('a job that lacks only locks is `waiting`; one that waits for another job i
   engine.stop();
 });
 
-test('a tag of a node and a question to its power wait for no instance, and so keep no other waiting', async () => {
+test('node tags and power queries neither wait for an instance job nor block other jobs', async () => {
   const world = createFakeWorld();
   for (const name of ['slow', 'quick']) world.addInstance(name, { up: false });
   const hold = Promise.withResolvers<void>();
@@ -133,7 +133,7 @@ test('a tag of a node and a question to its power wait for no instance, and so k
   engine.stop();
 });
 
-test('an installation keeps only the node that was chosen for it, under the next leader, too', async () => {
+test('an installation keeps the lock of only its chosen node, also under a new leader', async () => {
   const world = createFakeWorld();
   const { pnode: _named, ...placed } = create;
   const [install] = world.submit([placed]);
@@ -170,7 +170,7 @@ for (const [template, up, ...ops] of [
     { OP_ID: 'OP_INSTANCE_AWAIT_SYNC' },
   ],
 ] as const) {
-  test(`${ops[0].OP_ID} keeps, of all that it could choose from, two nodes`, async () => {
+  test(`${ops[0].OP_ID} keeps the locks of only two of its candidate nodes`, async () => {
     const world = createFakeWorld(4);
     world.addInstance('web', { template, up });
     const hold = Promise.withResolvers<void>();
@@ -190,7 +190,7 @@ for (const [template, up, ...ops] of [
   });
 }
 
-test('repairs run although max_running_jobs others do, a bounded number of them', async () => {
+test('a limited number of repairs run even when max_running_jobs is reached', async () => {
   const world = createFakeWorld();
   world.apply({
     type: 'cluster-set',
@@ -275,7 +275,7 @@ test('many repairs slow down while the cluster is overloaded, but they finish', 
   assert.ok((await duration(true)) > (await duration(false)) + 6_000);
 });
 
-test('of repairs no more run at a time than the cluster says', async () => {
+test('no more than max_repairs repairs run at a time', async () => {
   const world = createFakeWorld();
   world.apply({ type: 'cluster-set', time: 1, changes: { ha: { max_repairs: 2 } } });
   const repairs = Array.from({ length: 5 }, (_, n) => {
@@ -323,7 +323,7 @@ test('an unmet dependency and bad parameters end a job as error, and nothing is 
   engine.stop();
 });
 
-test('an outcome that stays unknown under the same leader is found out, and the job goes on', async () => {
+test('a job succeeds if the outcome of a proposal is lost while the leader stays the same', async () => {
   const world = createFakeWorld();
   let lost = 0;
   const engine = lead(world, 1, {
@@ -337,7 +337,7 @@ test('an outcome that stays unknown under the same leader is found out, and the 
   engine.stop();
 });
 
-test('a replay by another version of an opcode, or of other steps, fails loudly and is undone', async () => {
+test('a replay with another opcode version or other steps fails, and is rolled back', async () => {
   const world = createFakeWorld();
   let dead = false;
   const first = lead(world, 1, {
@@ -414,7 +414,7 @@ test('a new leader gives a running job its locks back before anybody else gets a
   second.stop();
 });
 
-test('undo goes backwards, with the steps that failed', async () => {
+test('a rollback undoes the steps in reverse order, including the step that failed', async () => {
   const world = createFakeWorld();
   const engine = lead(world, 1, {
     call: (call) => {

@@ -7,7 +7,7 @@ import { createLockTable, max_overtakes, mergeLocks } from './locks.ts';
 const shared = (name: string): LockRequest => ({ name, exclusive: false });
 const exclusive = (name: string): LockRequest => ({ name, exclusive: true });
 
-test('shared holders are together, an exclusive one is alone', () => {
+test('several jobs can share a lock, but an exclusive lock has one holder', () => {
   const table = createLockTable();
   table.request(1, 0, [shared('cluster'), shared('node/a')]);
   table.request(2, 0, [shared('cluster'), shared('node/a')]);
@@ -24,7 +24,7 @@ test('shared holders are together, an exclusive one is alone', () => {
   assert.deepEqual(table.grant(10), [3]);
 });
 
-test('a waiting job binds those behind it: the big lock is not starved by a stream of small ones', () => {
+test('a job that waits for an exclusive lock is not starved by later shared requests', () => {
   const table = createLockTable();
   table.request(1, 0, [shared('cluster')]);
   assert.deepEqual(table.grant(10), [1]);
@@ -41,7 +41,7 @@ test('a waiting job binds those behind it: the big lock is not starved by a stre
   assert.deepEqual(table.grant(10), [3]);
 });
 
-test('all or nothing: a job that waits for one lock holds none', () => {
+test('a job that waits for one of its locks holds none of them', () => {
   const table = createLockTable();
   table.request(1, 0, [exclusive('instance/a')]);
   table.grant(1);
@@ -50,7 +50,7 @@ test('all or nothing: a job that waits for one lock holds none', () => {
   assert.deepEqual(table.held(), [{ job: 1, lock: 'instance/a', exclusive: true }]);
 });
 
-test('lower priority numbers go first, then lower ids; slots bound a grant', () => {
+test('locks are granted by priority and then by job ID, up to the number of free slots', () => {
   const table = createLockTable();
   for (const [job, priority] of [
     [1, 10],
@@ -80,18 +80,18 @@ test('a job that more urgent ones keep overtaking is served in the end', () => {
   assert.equal(rounds, max_overtakes + 1);
 });
 
-test('a running job takes its locks again; a contradiction is noticed', () => {
+test('a running job can retake its locks, and a conflicting retake throws', () => {
   const table = createLockTable();
   table.retake(1, [exclusive('node/a')]);
   assert.throws(() => table.retake(2, [shared('node/a')]), /job 2 takes node\/a, which job 1 holds/);
   assert.throws(() => table.request(1, 0, []), /job 1 asks again/);
 });
 
-test('one request a name: exclusive wins', () => {
+test('requests for the same lock are merged, and the exclusive one wins', () => {
   assert.deepEqual(mergeLocks([shared('b'), exclusive('a'), shared('a')]), [exclusive('a'), shared('b')]);
 });
 
-test('property: never an exclusive lock with another holder; every job is served', () => {
+test('with random jobs, an exclusive lock never has a second holder, and every job is served', () => {
   const request = fc.record({
     name: fc.constantFrom('cluster', 'node/a', 'node/b', 'instance/x'),
     exclusive: fc.boolean(),
@@ -137,7 +137,7 @@ test('property: never an exclusive lock with another holder; every job is served
   );
 });
 
-test('the start of a guest passes a job that waits for its node, but not without end', () => {
+test('guest starts overtake a job that waits for their node at most max_overtakes times', () => {
   const table = createLockTable();
   const node = (exclusive) => [{ name: 'node/n1', exclusive }];
   table.retake(1, node(false));

@@ -88,7 +88,7 @@ async function countPoints(scenario: Scenario): Promise<{ proposals: number; cal
 }
 
 for (const scenario of scenarios) {
-  test(`${scenario.name}: every leader death is survived`, async () => {
+  test(`${scenario.name}: the job survives the death of the leader at every point`, async () => {
     const points = await countPoints(scenario);
     for (let at = 0; at < points.proposals; at++) {
       for (const fate of ['lose', 'apply-then-lose'] satisfies ProposalFate[]) {
@@ -226,7 +226,7 @@ test('a create that fails at any step is undone, also by a leader that takes ove
   }
 });
 
-test("a new leader does not act on an earlier one's evidence: the node came back", async () => {
+test("a new leader does not use its predecessor's evidence if the node has returned", async () => {
   const world = createFakeWorld();
   loseNode1(world);
   let dead = false;
@@ -254,7 +254,7 @@ test("a new leader does not act on an earlier one's evidence: the node came back
   assert.equal(world.barred.size, 0);
 });
 
-test('a node is barred from leases while a step is ended for its loss, and no longer', async () => {
+test('a lost node is barred from leases only while the end of its step is committed', async () => {
   const world = createFakeWorld();
   loseNode1(world);
   const barred: unknown[] = [];

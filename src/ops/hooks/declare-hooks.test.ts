@@ -144,7 +144,7 @@ const day = [
   ['cluster-destroy', 'CLUSTER_DESTROY', {}, '/1', 'OP_TARGET=geese'],
 ] as const;
 
-test('each operation has its nodes and its variables', async (t) => {
+test('each operation runs its hooks on the right nodes, with the right variables', async (t) => {
   const world = createFakeWorld();
   const numbers = [1, 2, 3];
   const engine = lead(world, 1);

@@ -21,7 +21,7 @@ const subject: PolicySubject = {
 const said = (changes: Partial<PolicySubject>, of = policy) =>
   policyViolations({ ...subject, ...changes }, of, 'group default').map(({ text }) => text);
 
-test('which limit is broken and by how much; diskless has no number of disks', () => {
+test('a violation names the value and the limit, and diskless has no minimum disk count', () => {
   assert.deepEqual(said({}), []);
   assert.deepEqual(said({ memory_mib: 40_000 }), [
     'memory-size 40000 MiB is above the maximum of 32768 MiB for group default',
@@ -43,7 +43,7 @@ test('which limit is broken and by how much; diskless has no number of disks', (
   ]);
 });
 
-test('of several pairs one has to fit; if none does, the one of which least is broken is told', () => {
+test('an instance must fit one of several minmax pairs, or the closest pair is reported', () => {
   const large = {
     min: { ...least, 'memory-size': 65_536, 'cpu-count': 16 },
     max: { ...range.max, 'memory-size': 131_072, 'cpu-count': 32 },
@@ -55,7 +55,7 @@ test('of several pairs one has to fit; if none does, the one of which least is b
   ]);
 });
 
-test('whatever lies within a pair keeps to it; what is moved out of it by some is reported with the limit', () => {
+test('any value within a minmax pair passes, and any value outside is reported with the limit', () => {
   const names: readonly (keyof InstanceSpec)[] = ['memory-size', 'cpu-count', 'nic-count', 'spindle-use'];
   const fields = ['memory_mib', 'vcpus', 'nic_count', 'spindle_use'] as const;
   fc.assert(
@@ -131,7 +131,7 @@ const bounds = (changes: { min?: Partial<InstanceSpec>; max?: Partial<InstanceSp
 });
 const small = bounds({ max: { 'memory-size': 100 }, min: { 'memory-size': 1 } });
 
-test('creation: refused with what and how much, or a warning in the log of the job', async () => {
+test('a creation that violates the policy is refused, or only warns with ignore_ipolicy', async () => {
   const world = twoGroups(small);
   const refused = await run(world, { ...create, pnode: 'n3' });
   assert.deepEqual(refused, {
@@ -154,7 +154,7 @@ test('creation: refused with what and how much, or a warning in the log of the j
   assert.equal(world.state.count('instances'), 2);
 });
 
-test('modification: both ends of the memory have to fit; what is of old is no hindrance for the rest', async () => {
+test('a modification checks minmem and maxmem, and an old violation blocks no unrelated change', async () => {
   const world = twoGroups({}, bounds({ min: { 'memory-size': 120 }, max: { 'memory-size': 200 } }));
   world.addInstance('web');
   const modify = (beparams: Record<string, number>, more: Record<string, unknown> = {}) =>
@@ -177,7 +177,7 @@ test('modification: both ends of the memory have to fit; what is of old is no hi
   assert.equal(os.status, 'success');
 });
 
-test('failover: the policy of the group it goes to, not within its own; a repair goes and says so', async () => {
+test('a failover checks the policy only when it changes the group, and a repair only warns', async () => {
   const failover = (more: Record<string, unknown>) => ({
     OP_ID: 'OP_INSTANCE_FAILOVER',
     instance_name: 'web',
@@ -204,7 +204,7 @@ test('failover: the policy of the group it goes to, not within its own; a repair
   }
 });
 
-test('cluster and group take policies in Ganeti’s form; `default` takes them back; std may be partial', async () => {
+test('the cluster and groups accept policies in Ganeti’s format, and `default` resets a value', async () => {
   const world = twoGroups({});
   const cluster = (ipolicy: unknown) => run(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ipolicy });
   const group = (ipolicy: unknown, more = {}) =>
@@ -254,7 +254,7 @@ test('cluster and group take policies in Ganeti’s form; `default` takes them b
     assert.equal(world.state.tableHashes()[table], before[table]);
 });
 
-test('a change that leaves instances outside warns of them by name, once; verify names them with what is wrong', async () => {
+test('a policy change warns once of each instance that now violates it, and verify says how', async () => {
   const world = createFakeWorld();
   world.addInstance('a');
   world.addInstance('b', { template: 'diskless' });

@@ -4,7 +4,7 @@ import { node_verbs, verbTraits } from './node-verbs.ts';
 import type { VerbTraits } from './verb.ts';
 
 function hasVerbs(trait: keyof VerbTraits, value: true | number, expected: string): void {
-  test(`the verbs whose ${trait} is ${value}`, () => {
+  test(`exactly the expected verbs have ${trait} = ${value}`, () => {
     const found = Object.keys(node_verbs).filter((name) => verbTraits(name)[trait] === value);
     assert.deepEqual(found.sort(), expected.split(/\s+/));
   });

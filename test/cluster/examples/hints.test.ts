@@ -101,7 +101,7 @@ const obstacles: readonly (readonly [before: readonly string[], command: string]
 standInForDebian();
 
 describe('advice', { skip, concurrency: 2 }, () => {
-  test('what errors recommend works', async (t) => {
+  test('the commands that error messages recommend work', async (t) => {
     const lab = await readersLab(t);
     await prepare(
       lab,
@@ -126,7 +126,7 @@ describe('advice', { skip, concurrency: 2 }, () => {
     assert.deepEqual(failures, []);
   });
 
-  test('what alerts recommend after the loss of a host works', async (t) => {
+  test('the commands that alerts recommend after the loss of a host work', async (t) => {
     const lab = await readersLab(t);
     await prepare(lab, addInstance('web1', '-t mirror -n n1:n3'), addInstance('files1', '-t file -n n3'));
     await labPowerOff(lab, 'n3');

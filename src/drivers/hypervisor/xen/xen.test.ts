@@ -44,7 +44,7 @@ function config(
   return xlConfig(hypervisor, guest, { devices: ['/dev/loop0'], vnc_password: '' });
 }
 
-test('a PV guest with the default parameters', () => {
+test('a PV guest with the default parameters gets the expected xl configuration', () => {
   assert.equal(
     config('xen-pvm', {}),
     `name = "web"
@@ -69,7 +69,7 @@ test('a domain that automatic ballooning has shrunk is created with only that mu
   assert.match(text, /^memory = 384\nmaxmem = 512$/m);
 });
 
-test('CPU masks, boot loaders and CPUID lists', () => {
+test('CPU masks, boot loaders and CPUID lists are written in xl syntax', () => {
   assert.match(config('xen-pvm', { cpu_mask: '1,2,3' }), /^cpus = "1-3"$/m);
   assert.match(config('xen-pvm', { cpu_mask: '1:all' }), /^cpus = \[ "1", "all" \]$/m);
   const loaded = config('xen-pvm', {
@@ -85,7 +85,7 @@ test('CPU masks, boot loaders and CPUID lists', () => {
   );
 });
 
-test('text cannot leave its value', () => {
+test('a parameter value cannot inject settings into the xl configuration', () => {
   assert.ok(
     config('xen-pvm', { kernel_args: 'a\\"; pci=["x"]' }).includes('extra = "a\\\\\\"; pci=[\\"x\\"]"\n'),
   );

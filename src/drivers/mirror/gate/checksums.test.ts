@@ -20,7 +20,7 @@ function exportOf(disk: Buffer): MessageTap {
   }));
 }
 
-test('each write is answered once, and is there by then, whatever else is on its way', () => {
+test('each of several concurrent writes is answered once, and only after its data is stored', () => {
   const write = fc.record({
     length: fc.constantFrom(512, block_bytes - 512, block_bytes, 11 * block_bytes + 512),
     changed: fc.array(fc.nat(11)),

@@ -28,7 +28,7 @@ test('a write is answered when all of its data has come, not before', () => {
   assert.deepEqual(stub.push(write.subarray(-1)), [reply(1n, 5)]);
 });
 
-test('what is no request is not answered, nor anything after it', () => {
+test('an invalid request is not answered, and neither is any later request', () => {
   const stub = new ErrorAnswers();
   const good = request({ type: 'flush', handle: 1n });
   assert.deepEqual(stub.push(Buffer.concat([good, Buffer.alloc(28)])), [reply(1n, 5)]);

@@ -48,7 +48,7 @@ function replyTypes(bytes: Buffer): readonly number[] {
   return types;
 }
 
-test('QEMU: structured replies, meta contexts, TLS and what is unknown are unsupported; GO is answered', () => {
+test('the server answers INFO and GO, and rejects TLS, structured replies and other options', () => {
   const said = Buffer.concat([
     client_flags,
     ...[5, 8, 9, 10, 11, 12345].map((code) => ask(code, Buffer.alloc(code === 10 ? 40 : 0))),
@@ -65,7 +65,7 @@ test('QEMU: structured replies, meta contexts, TLS and what is unknown are unsup
   }
 });
 
-test('the old way to name the export, with and without its zeroes; and leaving in good order', () => {
+test('the server supports EXPORT_NAME, with and without zero padding, and ABORT', () => {
   const name = ask(option.export_name, Buffer.from(served.name));
   const brief = serve([client_flags, name]);
   assert.deepEqual([brief.end, brief.sent.length], ['go', 10]);
@@ -102,7 +102,7 @@ for (const [what, bytes, message] of [
     /more than 32 options/,
   ],
 ] as const) {
-  test(`a client with ${what} is at fault, wherever it is cut`, () => {
+  test(`the server rejects a client with ${what}, however the bytes are split`, () => {
     for (const list of [[bytes], chunks(bytes, 1), chunks(bytes, 7)])
       assert.throws(
         () => serve(list),
@@ -111,7 +111,7 @@ for (const [what, bytes, message] of [
   });
 }
 
-test('a request in one piece with GO came too early', () => {
+test('the server rejects data that arrives before it has answered GO', () => {
   const early = Buffer.concat([client_flags, ask(option.go, infoRequest(served.name)), Buffer.from('x')]);
   assert.throws(() => serve([early]), /1 bytes before the handshake was answered/);
 });
@@ -133,7 +133,7 @@ function meet(asked_name: string, step: number): number | null {
   return size_bytes;
 }
 
-test('client and server understand each other, wherever it is cut', () => {
+test('the client and the server complete the handshake, however the bytes are split', () => {
   for (let step = 1; step < 140; step += 1) assert.equal(meet(served.name, step), served.size_bytes);
 });
 
@@ -172,7 +172,7 @@ for (const [what, bytes, message] of [
     /sent data before any request/,
   ],
 ] as const) {
-  test(`an export with ${what} is at fault`, () => {
+  test(`the client rejects a handshake with ${what}`, () => {
     const client = new ClientHandshake('e');
     assert.throws(
       () => {
@@ -184,7 +184,7 @@ for (const [what, bytes, message] of [
   });
 }
 
-test('random bytes bring forth nothing but faults, and never a way into the transmission', () => {
+test('random bytes never complete the handshake, and cause no error other than NbdFault', () => {
   for (let seed = 1; seed <= 300; seed += 1) {
     const random = randomFrom(seed);
     const junk = () => Buffer.from(Array.from({ length: 30 }, () => Math.floor(random() * 256)));

@@ -39,7 +39,7 @@ function asking(errors: 'refuse' | 'pass' = 'refuse'): TransmissionGuard {
   return guard;
 }
 
-test('what is well passes unchanged, wherever it is cut', () => {
+test('valid requests and replies pass unchanged, however the bytes are split', () => {
   for (const split of everySplit(requests)) {
     const guard = guardFor();
     assert.deepEqual(
@@ -61,7 +61,7 @@ test('what is well passes unchanged, wherever it is cut', () => {
   }
 });
 
-test('a header passes with the first of its data and not before, wherever it is cut', () => {
+test('the header of a write is held back until its first data arrives, however the bytes are split', () => {
   const lengths = asked.map((one) => request(one).length);
   const ends = lengths.map((_, index) => lengths.slice(0, index + 1).reduce((sum, length) => sum + length));
   for (let count = 0; count <= requests.length; count += 1) {
@@ -83,13 +83,13 @@ test('a header passes with the first of its data and not before, wherever it is 
   assert.equal(guard.settled, false);
 });
 
-test('a whole chunk passes as it is, without a copy', () => {
+test('a complete chunk is forwarded without being copied', () => {
   const guard = guardFor();
   assert.equal(guard.requests(requests)[0], requests);
   assert.equal(guard.replies(replies)[0], replies);
 });
 
-test('nothing of an error reply passes, nor anything after it, wherever it is cut', () => {
+test('an error reply and all later replies are held back, however the bytes are split', () => {
   const good = Buffer.concat([reply(3n), reply(2n, 0, Buffer.from('7 bytes'))]);
   const bytes = Buffer.concat([good, reply(1n, 5), reply(4n)]);
   for (const list of [...everySplit(bytes), chunks(bytes, 1), chunks(bytes, 15)]) {
@@ -102,7 +102,7 @@ test('nothing of an error reply passes, nor anything after it, wherever it is cu
   }
 });
 
-test('a gate that has another before it lets error replies pass; they carry no data', () => {
+test('in pass mode, error replies are forwarded and carry no data', () => {
   const bytes = Buffer.concat([reply(2n, 5), reply(1n), reply(3n, 28)]);
   const guard = asking('pass');
   assert.deepEqual(
@@ -119,7 +119,7 @@ for (const [what, bytes, message] of [
   ['a reply that was not asked for', reply(99n), /reply to 0x63, which matches no request/],
   ['a second reply to one request', Buffer.concat([reply(3n), reply(3n)]), /reply to 0x3, which matches no/],
 ] as const) {
-  test(`${what} is a fault`, () => {
+  test(`${what} is a protocol error`, () => {
     const guard = asking();
     guard.replies(bytes);
     assert.match(guard.fault?.message ?? '', message);
@@ -143,7 +143,7 @@ for (const [what, bytes, message] of [
   ],
   ['a handle in flight', request({ type: 'flush', handle: 3n }), /request handle 0x3 is already in flight/],
 ] as const) {
-  test(`a request with ${what} is a fault, and what came before it passes`, () => {
+  test(`a request with ${what} is a protocol error, and earlier requests pass`, () => {
     const guard = guardFor();
     assert.deepEqual(
       passed((chunk) => guard.requests(chunk), [requests, bytes, header]),
@@ -154,14 +154,14 @@ for (const [what, bytes, message] of [
   });
 }
 
-test('the number in flight is bounded', () => {
+test('the number of requests in flight is limited', () => {
   const guard = guardFor('refuse', 3);
   const passing = passed((chunk) => guard.requests(chunk), [requests]);
   assert.deepEqual(passing, Buffer.concat(asked.slice(0, 3).map(request)));
   assert.match(guard.fault?.message ?? '', /more than 3 requests in flight/);
 });
 
-test('a request of which only a part has passed does not keep the others from being settled', () => {
+test('a partly forwarded request does not keep the connection from counting as settled', () => {
   const guard = guardFor();
   guard.requests(request({ type: 'write', handle: 1n, data }));
   guard.requests(request({ type: 'write', handle: 2n, data }).subarray(0, 40));
@@ -173,7 +173,7 @@ test('a request of which only a part has passed does not keep the others from be
   assert.match(guard.fault?.message ?? '', /reply to 0x2 before its data was sent/);
 });
 
-test('a disconnect is answered by nobody and followed by nothing', () => {
+test('a disconnect needs no reply, and a request after it is a protocol error', () => {
   const guard = guardFor();
   const disconnect = request({ type: 'disconnect', handle: 7n });
   assert.deepEqual(
@@ -185,7 +185,7 @@ test('a disconnect is answered by nobody and followed by nothing', () => {
   assert.match(guard.fault?.message ?? '', /a request after the disconnect/);
 });
 
-test('whatever comes, in whatever pieces: no throw, and only good replies to what was asked pass', () => {
+test('random input never throws, and only valid replies to pending requests pass', () => {
   for (let seed = 1; seed <= 500; seed += 1) {
     const random = randomFrom(seed);
     const below = (bound: number): number => Math.floor(random() * bound);

@@ -38,7 +38,7 @@ function watchArguments(t: TestContext): ReadonlySet<string> {
   return seen;
 }
 
-test('IPMI: the power is read and switched, and nothing but an answer counts as off', { skip }, async (t) => {
+test('IPMI: the power is read and switched, and an error never counts as off', { skip }, async (t) => {
   const sim = await startIpmi(t);
   const seen = watchArguments(t);
   const given = { protocol: 'ipmi', host, port: sim.port, user, password: ipmi_password } as const;
@@ -72,7 +72,7 @@ test('Redfish: the password goes only to the trusted certificate', { skip }, asy
   assert.equal(service.requests, 0);
 });
 
-test('Redfish: the power is read and switched, and nothing but an answer counts as off', {
+test('Redfish: the power is read and switched, and an error never counts as off', {
   skip,
 }, async (t) => {
   const service = await startRedfish(t, ['1', '2']);
@@ -143,7 +143,7 @@ describe('IPMI on a bad network', { skip, concurrency: true }, () => {
   const losingTheQuestion = (type, commands) => (type === command && commands >= 5 ? null : 0);
 
   for (const question of ['systemUuid', 'serials', 'sensors'])
-    test(`a lost request of ${question} is no answer`, async (t) => {
+    test(`${question} reports the BMC as unreachable if its request is lost`, async (t) => {
       const { bmc } = await behindRelay(t, losingTheQuestion);
       await assert.rejects(driver[question](bmc, timeout_ms), { trouble: 'unreachable' });
     });

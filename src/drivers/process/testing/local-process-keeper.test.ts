@@ -33,7 +33,7 @@ async function setUp(
   return { dir, keeper, spec };
 }
 
-test('starts once per name and tag, lists, and kills until proven gone', async (t) => {
+test('the keeper starts a process once per name and tag, lists it, and kills it', async (t) => {
   const { keeper, spec } = await setUp(t);
   const [first, second] = await Promise.all([keeper.spawn(spec()), keeper.spawn(spec())]);
   assert.equal(first.pid, second.pid);
@@ -49,7 +49,7 @@ test('starts once per name and tag, lists, and kills until proven gone', async (
   await keeper.kill('guest/a', 5_000); // Killing a process that has already ended is no error.
 });
 
-test('tells of an exit with status and the end of the log, once nothing of the group is left', async (t) => {
+test('an exit is reported with its status and log tail, after the whole process group has ended', async (t) => {
   const { dir, keeper, spec } = await setUp(t);
   const exits: unknown[] = [];
   keeper.onExit((exit) => exits.push(exit));
@@ -70,7 +70,7 @@ test('a missing program is an error, and nothing is kept', async (t) => {
   assert.deepEqual(await keeper.list(), []);
 });
 
-test('its processes die with the process that keeps them', async (t) => {
+test('the processes of a local keeper die when the keeper is killed', async (t) => {
   const { dir } = await setUp(t);
   const module_url = new URL('./local-process-keeper.ts', import.meta.url).href;
   const script = `

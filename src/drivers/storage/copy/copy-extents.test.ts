@@ -20,7 +20,7 @@ async function dataIn(map, size_bytes) {
   return chunks.map(({ offset }) => offset / mib);
 }
 
-test('a chunk with any data is no hole, and neither is what lies beyond the end', {
+test('a chunk counts as data if it has any data, or lies beyond the end of the image', {
   skip: await needsPrograms('qemu-img'),
 }, async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'holes-'));

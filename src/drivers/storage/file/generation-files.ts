@@ -1,9 +1,9 @@
 /**
  * Stores the generation of a mirrored disk's image file. A generation is an ID and a rising number, by which
  * a node notices that its replica was replaced, for example by an earlier copy
- * (docs/internals/replica-generations.md). It is stored in two places. The first is a small file beside the
- * image, which survives any kind of copy of the directory. The second is an extended attribute of the image,
- * which also reveals if only the image was replaced.
+ * (docs/internals/mirror.md, "Replica generations"). It is stored in two places. The first is a small file
+ * beside the image, which survives any kind of copy of the directory. The second is an extended attribute of
+ * the image, which also reveals if only the image was replaced.
  */
 
 import { constants } from 'node:fs';

@@ -49,7 +49,7 @@ const code =
   (error: DriverError): boolean =>
     error.code === expected && message.test(error.message);
 
-test('creates a sparse image under a name that Ganeti would give it, once, and removes it with its directory', async (t) => {
+test('create makes a sparse image with Ganeti’s name once, and remove deletes its directory too', async (t) => {
   const { base, driver, disk } = await setUp(t);
   assert.deepEqual(disk.logical_id, ['loop', `${base}/web1/${uuid}.sharedfile.disk0`]);
   const path = String(disk.logical_id[1]);
@@ -77,7 +77,7 @@ test('creates a sparse image under a name that Ganeti would give it, once, and r
   assert.deepEqual(await readdir(base), []);
 });
 
-test('grows, keeps what is there, and never shrinks', async (t) => {
+test('grow keeps the data of an image, and never shrinks it', async (t) => {
   const { driver, disk } = await setUp(t);
   await assert.rejects(driver.grow(disk), code('not-found', /does not exist/));
   await driver.create(disk);
@@ -92,7 +92,7 @@ test('grows, keeps what is there, and never shrinks', async (t) => {
   assert.ok(bytes.subarray(8 << 20).every((byte) => byte === 0));
 });
 
-test('a copy has the same bytes, is as large as it is to be, and takes not enough space for zeros', async (t) => {
+test('a copy has the same bytes and the requested size, and is sparse', async (t) => {
   const { base, driver, disk } = await setUp(t);
   const source = join(base, 'source');
   const bytes = randomBytes(5 << 20);
@@ -140,7 +140,7 @@ test('a copy that is interrupted leaves nothing', async (t) => {
   assert.deepEqual(await readdir(base), ['source']);
 });
 
-test('what an interrupted create left is taken over by the next, and removed by remove', async (t) => {
+test('the next create or remove cleans up the file of an interrupted create', async (t) => {
   const rig = await setUp(t);
   const left = join(rig.base, 'web1', `.${uuid}.sharedfile.disk0.new`);
   await mkdir(join(rig.base, 'web1'));
@@ -153,7 +153,7 @@ test('what an interrupted create left is taken over by the next, and removed by 
   assert.deepEqual(await readdir(join(rig.base, 'web1')), [`${uuid}.sharedfile.disk0`]);
 });
 
-test('no path outside the configured directory', async (t) => {
+test('a path outside the configured directory is refused', async (t) => {
   const rig = await setUp(t);
   const file = `${uuid}.sharedfile.disk0`;
   for (const path of [
@@ -178,7 +178,7 @@ test('no path outside the configured directory', async (t) => {
   assert.deepEqual(await readdir(rig.base), []);
 });
 
-test('no symbolic link leads out', async (t) => {
+test('a symbolic link that leads out of the storage directory is refused', async (t) => {
   const rig = await setUp(t);
   const outside = join(rig.top, 'outside');
   const name = `${uuid}.sharedfile.disk0`;
@@ -205,7 +205,7 @@ test('no symbolic link leads out', async (t) => {
   assert.ok((await lstat(join(rig.base, 'web1', `${uuid}.sharedfile.disk0`))).isFile());
 });
 
-test('a sub-directory is made and stays; one that is a link is refused', async (t) => {
+test('a sub-directory is created and kept, but refused if it is a symbolic link', async (t) => {
   const rig = await setUp(t);
   const disk = at(rig, `${rig.base}/ssd/web1/${uuid}`);
   await rig.driver.create(disk);
@@ -221,7 +221,7 @@ test('a sub-directory is made and stays; one that is a link is refused', async (
   await assert.rejects(rig.driver.remove(behind), code('invalid', /not a plain directory/));
 });
 
-test('a missing storage directory is an error, never made', async (t) => {
+test('a missing storage directory is an error, and is never created', async (t) => {
   const rig = await setUp(t);
   await rm(rig.base, { recursive: true });
   for (const act of ['create', 'remove', 'info'] as const) {
@@ -231,7 +231,7 @@ test('a missing storage directory is an error, never made', async (t) => {
   assert.match((await rig.driver.capabilities()).reason, /ENOENT.*create or mount it/);
 });
 
-test('wrong sizes and sizes beyond the free space leave nothing', async (t) => {
+test('an invalid size or one beyond the free space is refused, and leaves no file', async (t) => {
   const rig = await setUp(t);
   for (const size of [0, -1, 1.5, Number.NaN, 2 ** 40]) {
     await assert.rejects(
@@ -256,7 +256,7 @@ test('diskless refuses every disk', async () => {
 });
 
 await inNamespaces(import.meta.url, ['mount'], () => {
-  test('a full file system: no-space, and nothing is left', async (t) => {
+  test('create fails with no-space on a full file system, and leaves no file', async (t) => {
     const base = await mkdtemp(join(tmpdir(), 'full-'));
     t.after(async () => {
       await runCommand(['umount', base], { timeout_ms: 5_000 });

@@ -1,6 +1,6 @@
 /**
  * Renames and deletes the replicas that this host sets aside while it builds their successors
- * (docs/internals/replacing-replicas.md). Every step can be repeated after a crash.
+ * (docs/internals/deletion.md, "Setting a replica aside"). Every step can be repeated after a crash.
  */
 
 import { lossOfAside } from '../../../config/copies/aside.ts';

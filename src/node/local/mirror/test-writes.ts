@@ -1,7 +1,7 @@
 /**
  * Tests whether this host's replicas take writes, before their secondary replicas are given up or a guest
- * migrates to them (docs/internals/hung-primary.md, "A start on hung storage"). Storage that hangs still
- * answers lookups and reads from the kernel's caches.
+ * migrates to them (docs/internals/mirror.md, "A start on hung storage"). Storage that hangs still answers
+ * lookups and reads from the kernel's caches.
  */
 import { dirname } from 'node:path';
 import { volumePath } from '../../../config/disk-templates.ts';

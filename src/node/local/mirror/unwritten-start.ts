@@ -1,7 +1,7 @@
 /**
  * Puts the secondary replicas back in sync if the primary storage begins to hang during a start, before the
- * guest has written anything (docs/internals/hung-primary.md, "A start on hung storage"). The storage itself
- * proves that nothing was written, because a blocked hypervisor does not answer.
+ * guest has written anything (docs/internals/mirror.md, "A start on hung storage"). The storage itself proves
+ * that nothing was written, because a blocked hypervisor does not answer.
  */
 import { stoppedRecordObstacle } from '../../../config/disks/stopped-sync.ts';
 import type { Instance } from '../../../config/model.ts';

@@ -140,7 +140,7 @@ test('data disks are matched in order, and state disks by their role', () => {
   assert.throws(() => matchDisks([small, tpm], [small]), /tpm state disk/);
 });
 
-test('saved settings that reach the host are found, unless the instance has them too', () => {
+test("a backup's host-level parameters are listed, unless the instance has the same values", () => {
   const hvparams = {
     kernel_args: 'ro',
     disk_cache: 'none',

@@ -49,14 +49,14 @@ async function run(op: typeof sending | typeof arriving, failing: VerbName): Pro
 const running = (world: FakeWorld) => [...world.nodes.values()].some(({ guests }) => guests.has('web'));
 const adminState = (world: FakeWorld) => world.state.list('instances')[0]?.admin_state;
 
-test('a guest whose disks did not get there runs on', async () => {
+test('a guest keeps running if its disks could not be sent', async () => {
   for (const failing of ['transfer.check', 'transfer.send'] as const) {
     const world = await run(sending, failing);
     assert.deepEqual([adminState(world), running(world)], ['up', true], failing);
   }
 });
 
-test('one whose disks are there never runs here again, even if it cannot be removed', async () => {
+test('a guest whose disks were sent stays down on the source, even if its removal fails', async () => {
   const world = await run(sending, 'disk.remove');
   assert.deepEqual([adminState(world), running(world)], ['down', false]);
 });
@@ -65,7 +65,7 @@ test('an instance without an OS can arrive', () => {
   assert.equal(instanceCreate.parse({ ...arriving, os_type: '' }).os_type, null);
 });
 
-test('a NIC in a network may be told with all that it had there', () => {
+test('an arriving NIC keeps its link and mode only if it is not in a network', () => {
   const told = {
     ip: '10.0.0.5',
     mac: 'aa:00:00:01:02:03',
@@ -79,7 +79,7 @@ test('a NIC in a network may be told with all that it had there', () => {
   assert.equal(read({ ...told, network: null }).nicparams['link'], 'br7');
 });
 
-test('what did not arrive leaves nothing; what did stays, even if it cannot be started', async () => {
+test('a failed transfer leaves no instance, but a received one stays even if it cannot start', async () => {
   for (const failing of ['transfer.listen', 'transfer.receive'] as const) {
     const world = await run(arriving, failing);
     assert.deepEqual([adminState(world), world.state.count('disks')], [undefined, 0], failing);
@@ -119,7 +119,7 @@ const dyingAt =
     if (verb === wanted) world.evidence.set(node, { kind: 'horizon', text: 'silent' });
   };
 
-test('a source without a promise keeps its disks and stays offline until an administrator decides', async (t) => {
+test('without a confirmed commit, the source keeps its disks and stays offline until set online', async (t) => {
   for (const { world, left } of [
     await runWith(t, sending, { 'transfer.finish': { kind: 'unanswered', text: 'timeout' } }),
     await runWith(t, sending, { 'transfer.finish': { kind: 'received' } }),
@@ -162,7 +162,7 @@ test('a destination has committed before its receipt, and neither a cancel nor a
     assert.deepEqual(left, ['offline', false, 1, 'received']);
 });
 
-test('what Ganeti may have sent is kept, and an instance for which it never connected is removed', async (t) => {
+test('an instance from Ganeti is kept if data may have arrived, and removed if nobody connected', async (t) => {
   const op = { ...arriving, source_x509_ca: 'ganeti' };
   assert.deepEqual((await runWith(t, op, {})).left, ['up', true, 1, undefined]);
   assert.deepEqual((await runWith(t, op, {}, dyingAt('transfer.receive'))).left, [
@@ -175,7 +175,7 @@ test('what Ganeti may have sent is kept, and an instance for which it never conn
   assert.deepEqual(left, [undefined, false, 0, undefined]);
 });
 
-test('a move finishes on a node with release 0.3.0, which holds nothing back', async (t) => {
+test('a move finishes on a node with release 0.3.0, which has no confirmation step', async (t) => {
   assert.deepEqual((await runWith(t, sending, { 'transfer.send': null })).left, [
     undefined,
     false,

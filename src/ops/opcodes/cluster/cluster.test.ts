@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { createFakeWorld } from '../../testing/fake-world.ts';
 import { ended, lead, runOp, settle } from '../../testing/harness.ts';
 
-test('the cluster gets another name and another master IP', async () => {
+test('cluster rename changes the name and the master IP, and refuses an unusable address', async () => {
   const world = createFakeWorld();
   const engine = lead(world, 1);
   const cluster = () => world.state.list('cluster')[0]!;
@@ -32,7 +32,7 @@ test('the cluster gets another name and another master IP', async () => {
   engine.stop();
 });
 
-test('settings without a use here are taken as they are anyway, and refused otherwise with the reason', async () => {
+test('unused Ganeti settings are accepted at their fixed values, and refused otherwise', async () => {
   const world = createFakeWorld();
   const engine = lead(world, 1);
   const set = (changes: object) => runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes });
@@ -69,7 +69,7 @@ test('Ganeti’s spellings take effect: drbd, no_KEY for a text, True, capitals 
   assert.deepEqual(hvparams['kvm'], { kernel_path: '', acpi: false, vhost_net: true });
 });
 
-test('the directory of disks stays while instances have disks in it', async () => {
+test('a storage directory cannot be changed while instances have disks in it', async () => {
   const world = createFakeWorld();
   const engine = lead(world, 1);
   const set = (changes: object) => runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes });
@@ -86,7 +86,7 @@ test('the directory of disks stays while instances have disks in it', async () =
   engine.stop();
 });
 
-test('a blacklisted OS is installed no more', async () => {
+test('a blacklisted OS cannot be installed', async () => {
   const world = createFakeWorld();
   const engine = lead(world, 1);
   const set = (changes: object) => runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes });
@@ -117,7 +117,7 @@ test('a blacklisted OS is installed no more', async () => {
   engine.stop();
 });
 
-test('the parts of a verification say whether all is well; disks are looked at group by group', async () => {
+test('the verify opcodes return whether they passed, and verify-disks submits a job per group', async () => {
   const world = createFakeWorld();
   const engine = lead(world, 1);
   world.addInstance('web');
@@ -137,7 +137,7 @@ test('the parts of a verification say whether all is well; disks are looked at g
   engine.stop();
 });
 
-test('verify names a node whose instances would find no place, unless that check is skipped', async () => {
+test('verify names a node that is not N+1 redundant, unless that check is skipped', async () => {
   const world = createFakeWorld(2);
   world.addInstance('web');
   world.apply({ type: 'cluster-set', time: 1, changes: { beparams: { maxmem: 1_000_000 } } });
@@ -152,7 +152,7 @@ test('verify names a node whose instances would find no place, unless that check
   engine.stop();
 });
 
-test('nodes are asked about defaults that change, and force overrules them', async () => {
+test('the nodes check changed defaults, and force overrides their refusal', async () => {
   const world = createFakeWorld();
   const engine = lead(world, 1);
   const set = async (changes: object) =>
@@ -178,7 +178,7 @@ test('nodes are asked about defaults that change, and force overrules them', asy
   engine.stop();
 });
 
-test('auto_promote finds the last candidate an heir that is not drained', async () => {
+test('auto_promote replaces the last master candidate with a node that is not drained', async () => {
   const world = createFakeWorld();
   const engine = lead(world, 1);
   const set = (node_uuid: string, changes: object) =>

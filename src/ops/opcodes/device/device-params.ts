@@ -6,7 +6,7 @@ import { isObject, listOf, optional, type Param } from '../../params.ts';
 export interface DeviceRequest {
   readonly pool: string;
   readonly count: number;
-  /** The member of a tied pool, as `NODE:ADDRESS` or `ADDRESS`. By default it is the first free one. */
+  /** The member of a tied pool, as `NODE:ADDRESS` or `ADDRESS`. By default, a free one that works. */
   readonly address?: string;
 }
 

@@ -58,7 +58,7 @@ for (const [verb, params] of ops)
     ['primary', 1, 2],
     ['secondary', 2, 1],
   ])
-    test(`${verb} ${JSON.stringify(params)} with a dead ${role}`, async () => {
+    test(`${verb} ${JSON.stringify(params)} with a dead ${role} keeps the other replica`, async () => {
       const op = { OP_ID: `OP_INSTANCE_${verb}`, instance_name: 'web', ...params };
       for (const up of [true, false]) await check(op, up, node_uuid(dead), node_uuid(survivor));
     });

@@ -28,7 +28,7 @@ async function setUp(template = 'file') {
   return { world, run };
 }
 
-test('it outlives its instance, and holds its node, its template and the feature level', async () => {
+test('a detached disk outlives its instance, and blocks node removal and a downgrade', async () => {
   const { world, run } = await setUp();
   for (const instance_name of ['a', 'b']) await run({ OP_ID: 'OP_INSTANCE_REMOVE', instance_name });
   assert.match(
@@ -50,7 +50,7 @@ test('it outlives its instance, and holds its node, its template and the feature
   );
 });
 
-test('of jobs that want it at once, one has its way', async () => {
+test('only one of two concurrent jobs attaches a detached disk', async () => {
   const { world, run } = await setUp('sharedfile');
   const said = await Promise.all([change('a', attach), change('b', attach)].map(run));
   assert.equal(said.filter((text) => text.startsWith('disk/1,attach')).length, 1, said.join());
@@ -58,7 +58,7 @@ test('of jobs that want it at once, one has its way', async () => {
   assert.deepEqual(leftovers(world), []);
 });
 
-test('what is not safe is refused, and changes nothing', async () => {
+test('an unsafe attach or detach is refused, and changes nothing', async () => {
   const { world, run } = await setUp();
   for (const template of ['file', 'sharedfile', 'mirror'])
     world.addInstance(template, { template, up: false });
@@ -83,7 +83,7 @@ test('what is not safe is refused, and changes nothing', async () => {
   assert.equal(world.state.tableHashes().disks, before);
 });
 
-test('a token gets at the disks of its own instances only, also when its job runs later', async () => {
+test('a token can attach only the disks of its own instances, also when its job runs later', async () => {
   const { world, run } = await setUp();
   const permit = (to: string, ...rights: string[]) => {
     const token = { name: 't', uuid: 't', secret_hash: '', rights, expires: null };

@@ -26,7 +26,7 @@ test('a secondary that cannot be set aside stays if the primary is unreadable', 
   assert.equal(in_sync, 2);
 });
 
-test('a secondary that is set aside needs no reading of the primary', async () => {
+test('the primary is not read first if the old secondary replica can be kept', async () => {
   const { in_sync, aside } = await rebuild(7);
   assert.deepEqual([in_sync, aside], [1, 'kept']);
 });

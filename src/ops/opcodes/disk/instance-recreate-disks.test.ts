@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { createFakeWorld } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 
-test('no empty disk takes the place of a successor while its former disk exists', async () => {
+test('recreate-disks is refused while the instance still has former disks', async () => {
   const world = createFakeWorld(3);
   world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 7 } });
   lead(world, 1);

@@ -2,7 +2,7 @@
  * Replaces the secondary replicas of an instance's mirrored disks, either on another node or by re-creating
  * them on the same node. Until the new replicas are in sync, only the primary replicas are valid. A running
  * guest keeps running, and its host resyncs the new replicas. The former secondary node keeps its replicas
- * until then (docs/internals/replacing-replicas.md).
+ * until then (docs/internals/deletion.md, "Setting a replica aside").
  */
 
 import { permitted } from '../../../config/copies/permitted.ts';

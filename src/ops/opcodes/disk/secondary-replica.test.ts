@@ -54,7 +54,7 @@ for (const op of [
     nics: [],
   },
 ]) {
-  test(`${op.OP_ID} ends when both copies count`, async () => {
+  test(`${op.OP_ID} ends when both replicas are in sync`, async () => {
     const world = withWeb();
     const id = await waiting(world, op);
     for (const { uuid: disk, instance: uuid, mirror } of world.state.list('disks'))
@@ -63,7 +63,7 @@ for (const op of [
   });
 }
 
-test('nothing is waited for with wait_for_sync false, or by a change that makes no disk', async () => {
+test('a job does not wait for a resync with wait_for_sync false, or if it creates no disk', async () => {
   for (const op of [
     { ...grow, wait_for_sync: false },
     { OP_ID: 'OP_INSTANCE_SET_PARAMS', osparams: { a: 'b' } },
@@ -71,7 +71,7 @@ test('nothing is waited for with wait_for_sync false, or by a change that makes 
     await assert.rejects(waiting(withWeb(), op), /"status":"success"/);
 });
 
-test('a job that waits for a copy says so, and fails where a later op needs one that cannot be made', async () => {
+test('OP_INSTANCE_AWAIT_SYNC shows the progress of the resync, and fails if that has a problem', async () => {
   const world = createFakeWorld();
   world.addInstance('web', { template: 'mirror' });
   const { live } = world.ports();
@@ -84,7 +84,7 @@ test('a job that waits for a copy says so, and fails where a later op needs one 
   assert.match(JSON.stringify(world.job(id).ops[0]!.result), /not in sync yet \(no room\)/);
 });
 
-test('it keeps no repair waiting when the guest ends', async () => {
+test('a job stops waiting for the resync, with a warning, when the guest ends', async () => {
   const world = withWeb();
   const id = await waiting(world, grow);
   world.nodes.get(node_uuid(1))!.guests.clear();
@@ -98,7 +98,7 @@ for (const [op, said] of [
     /any one node: if node n1 failed, web needs 2500 MiB/,
   ],
 ] as const) {
-  test(`${op.OP_ID} says when it makes N+1 worse, and only then`, async () => {
+  test(`${op.OP_ID} warns only if it makes N+1 redundancy worse`, async () => {
     for (const [maxmem, expected] of [
       [128, /^$/],
       [2_500, said],

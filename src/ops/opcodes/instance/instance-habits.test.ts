@@ -38,14 +38,14 @@ test('remove:name=data does not delete the last disk', async () => {
   assert.equal(web().disks.length, 2);
 });
 
-test('an instance that is marked offline is not installed anew', async () => {
+test('an instance that is marked offline cannot be reinstalled', async () => {
   const { run, modify, asked } = setUp({ up: false });
   await modify({ offline: true });
   assert.match(await run('INSTANCE_REINSTALL'), /marked offline/);
   assert.ok(!asked('os.create'));
 });
 
-test('a failover stops no guest for a node that lacks its bridge, nor does a repair', async () => {
+test('a failover or repair to a node without the bridge is refused before the guest is stopped', async () => {
   const { run, web, asked } = setUp({ template: 'sharedfile' }, 'br-gone');
   assert.match(await run('INSTANCE_FAILOVER', { target_node: 'n2' }), /n2 cannot take .* no bridge/);
   assert.deepEqual([asked('instance.stop'), web().owner.node], [false, node_uuid(1)]);
@@ -53,7 +53,7 @@ test('a failover stops no guest for a node that lacks its bridge, nor does a rep
   assert.equal(await setUp({ template: 'sharedfile' }).run('INSTANCE_FAILOVER'), 'null');
 });
 
-test('a NIC gets another MAC address by generate, not by auto', async () => {
+test('mac=generate gives an existing NIC a new MAC address, and mac=auto is refused', async () => {
   const { modify, web } = setUp({ up: false });
   assert.match(await modify({ nics: [['modify', 0, { mac: 'auto' }]] }), /mac=auto is only valid/);
   await modify({ nics: [['modify', 0, { mac: 'generate' }]] });
@@ -65,7 +65,7 @@ test('--online of an instance that is down is no error', async () => {
   assert.match(await setUp({}).modify({ offline: false }), /is up, not offline/);
 });
 
-test('a disk may be asked for the size that it has, but not for less', async () => {
+test('grow-disk accepts the current size of a disk, but not a smaller one', async () => {
   const { world, run } = setUp({});
   const { size } = world.state.get('disks', 'disk-web')!;
   const grow = (amount: number) => run('INSTANCE_GROW_DISK', { disk: 0, absolute: true, amount });

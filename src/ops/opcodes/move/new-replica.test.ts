@@ -109,7 +109,7 @@ test('the other commands refuse, and name the migration', async () => {
   assert.ok(!hasCopied());
 });
 
-test('a stopped instance is sent to replace-disks and failover', async () => {
+test('the refusal to move a stopped instance suggests replace-disks and failover', async () => {
   const { run } = setUp({ up: false });
   for (const name of ['FAILOVER', 'MOVE'])
     assert.match(

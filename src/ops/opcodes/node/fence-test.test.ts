@@ -27,14 +27,14 @@ async function run(world: FakeWorld, node_name: string): Promise<string> {
 
 const reasonOf = (world: FakeWorld, n: number) => timeOnlyReason(world.state.get('nodes', node_uuid(n))!);
 
-test('a node that was reset by its watchdog is protected by it', async () => {
+test('a node counts as protected by its watchdog after the fence test has reset it', async () => {
   const world = setUp();
   assert.match(reasonOf(world, 2), /never tested/);
   assert.match(await run(world, 'n2'), /^success: .*"lived_ms":5000/);
   assert.equal(reasonOf(world, 2), '');
 });
 
-test('refused: a node that owns something, that leads, that has no watchdog', async () => {
+test('the fence test refuses the leader, a node without a watchdog and a node with instances', async () => {
   const world = setUp();
   assert.match(await run(world, 'n1'), /^error: .*node n1 is the leader/);
   assert.match(await run(world, 'n3'), /^error: .*node n3 has no usable watchdog/);
@@ -46,7 +46,7 @@ test('refused: a node that owns something, that leads, that has no watchdog', as
   assert.deepEqual(world.calls, []);
 });
 
-test('a host that lives on is protected by time only', async () => {
+test('the fence test fails if the host is not reset, and its watchdog stays untested', async () => {
   const world = setUp();
   world.stuck.add(node_uuid(2));
   assert.match(await run(world, 'n2'), /^error: .*did not reset this host/);

@@ -34,7 +34,7 @@ function setUp(template = 'file', hooks: Hooks = {}, feature_level = 7) {
   return { world, run, remove, kill, backUp, addImage };
 }
 
-test('backups and exports are named, and are lost only when each kind is given up', async () => {
+test('a node with backups and exports is removed only when both kinds are given up', async () => {
   const { world, run, remove, backUp } = setUp();
   await backUp();
   await run('BACKUP_EXPORT', { instance_name: 'web', target_node: 'n3' });
@@ -81,7 +81,7 @@ test('an image that only the node has is copied to another one, or must be given
   );
 });
 
-test('a snapshot needs a proof of its other copy before the node leaves the Raft group', async () => {
+test('a node with a snapshot is not removed unless the other copy is confirmed', async () => {
   const { world, remove, kill } = setUp();
   addSnapshot(world, ['node-1', 'node-3']);
   kill('node-1');
@@ -91,7 +91,7 @@ test('a snapshot needs a proof of its other copy before the node leaves the Raft
   assert.deepEqual(world.removed_members, []);
 });
 
-test('former disks stay until their successors are proven', async () => {
+test('a node with former disks is not removed until the new disks are confirmed', async () => {
   const { world, run, remove, kill } = setUp();
   await run('INSTANCE_MOVE', { instance_name: 'web', target_node: 'n3' });
   await run('INSTANCE_MOVE', { instance_name: 'web', target_node: 'n2' });

@@ -43,7 +43,7 @@ test('wrong requests are refused, and a failed snapshot leaves nothing', async (
   assert.deepEqual([world.state.count('snapshots'), leftovers(world)], [1, []]);
 });
 
-test('a secondary that cannot write costs only its copy of a snapshot', async () => {
+test('a snapshot succeeds if the secondary cannot write its copy, and verify reports that', async () => {
   const { world, failing, run, findings } = setUp('mirror', true);
   failing.add('snapshot.copy');
   assert.equal(await run('SNAPSHOT_CREATE', { snapshot_name: 'second' }), 'second');

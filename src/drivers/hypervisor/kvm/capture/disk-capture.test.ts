@@ -125,7 +125,7 @@ async function changes({ name, socket, bitmap }: CaptureExport) {
 }
 
 for (const sandbox of [false, true])
-  test(`a capture keeps its instant while the guest writes (sandbox=${sandbox})`, { skip }, async (t) => {
+  test(`a capture does not change while the guest writes (sandbox=${sandbox})`, { skip }, async (t) => {
     const { driver, name, disks, replica, scratch_dir, write, capture, read } = await rig(t, {
       hvparams: { sandbox },
     });
@@ -185,7 +185,7 @@ const readers: Record<string, (rig: Rig, disk: CaptureExport) => Promise<Buffer>
 
 for (const [what, readWith] of Object.entries(readers)) {
   const whole = what === 'an export script';
-  test(`${what} has neither the writes nor the holes from after its instant`, {
+  test(`${what} contains no write or discard that came after the capture`, {
     skip: skip || (whole && needsRoot()),
   }, async (t) => {
     const host = await rig(t, { hvparams: { disk_discard: 'unmap' } });
@@ -298,7 +298,7 @@ test('a full scratch directory fails the capture and not the guest', {
 
 const has_firmware = existsSync(ovmfFiles('uefi').code) && (await findProgram('swtpm')) !== null;
 
-test('a capture includes the state disks, and leaves the TPM its export', {
+test("a capture includes the state disks, and does not remove the TPM's block export", {
   skip: skip || (!has_firmware && 'needs ovmf and swtpm'),
 }, async (t) => {
   const hvparams = { uefi: true, tpm: true, sandbox: true };

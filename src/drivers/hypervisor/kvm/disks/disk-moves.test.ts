@@ -59,7 +59,7 @@ async function rig(t: TestContext) {
   };
 }
 
-test('a guest writes to both volumes until it settles on either, and can migrate afterwards', {
+test('a guest writes to both volumes until the move keeps one, and can migrate afterwards', {
   skip,
 }, async (t) => {
   const { source, target, guest, name, old, moves, volume, copy, reached, open } = await rig(t);
@@ -119,7 +119,7 @@ test('a guest writes to both volumes until it settles on either, and can migrate
   await ticks(target, guest);
 });
 
-test('a copy that has ended is made again, and a guest that fencing paused stays paused', {
+test('an interrupted disk copy can be repeated, and a guest that fencing paused stays paused', {
   skip,
 }, async (t) => {
   const { source, name, old, moves, volume, qmp, copy, reached } = await rig(t);
@@ -142,7 +142,7 @@ test('a copy that has ended is made again, and a guest that fencing paused stays
   assert.deepEqual(await readFile(to[0].path), await readFile(old[0].path));
 });
 
-test('an error of the new volume fails the copy, and after the join it fails the write', {
+test("an error of the new volume fails the copy, or the guest's write once both volumes are in use", {
   skip: skip || without_loop_devices,
 }, async (t) => {
   const { source, guest, name, old, moves, volume, qmp, copy } = await rig(t);

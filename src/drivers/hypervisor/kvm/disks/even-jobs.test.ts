@@ -82,7 +82,9 @@ test('the job of a replaced replica ends only while the guest is paused', { skip
   assert.deepEqual([...new Set(events)], ['STOP', 'aborting', 'RESUME', 'created']);
 });
 
-test('a write to a plugged disk before its job exists voids that job', { skip }, async (t) => {
+test('a mirror job does not count as in sync if the hotplugged disk was written before it', {
+  skip,
+}, async (t) => {
   const { plugUnmirrored, write, plug, job } = await start(t);
   await plugUnmirrored();
   await write();
@@ -90,7 +92,7 @@ test('a write to a plugged disk before its job exists voids that job', { skip },
   assert.equal((await job()).since, 0);
 });
 
-test('a growth pauses the guest between the jobs, copies nothing, and keeps the epoch', {
+test('growing a disk pauses the guest between two mirror jobs, copies nothing, and keeps the epoch', {
   skip,
 }, async (t) => {
   const { source, files, plug, until, serve, grow, write, job } = await start(t);

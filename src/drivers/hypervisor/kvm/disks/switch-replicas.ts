@@ -1,6 +1,7 @@
 /**
- * Moves a paused guest from its failed disks to their secondary replicas (docs/internals/failed-primary.md).
- * Each step reads its starting point from QEMU, so the next agent can finish an interrupted switch.
+ * Moves a paused guest from its failed disks to their secondary replicas
+ * (docs/internals/mirror.md, "The switch to the secondary"). Each step reads its starting point from QEMU, so
+ * the next agent can finish an interrupted switch.
  */
 
 import { steadyMs } from '../../../process/steady-clock.ts';

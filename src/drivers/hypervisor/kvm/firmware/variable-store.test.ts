@@ -34,7 +34,7 @@ function* crashes(store: Buffer, writes: readonly StoreWrite[]): Iterable<Buffer
   }
 }
 
-test('a variable is old or new after a crash, and after a crash of the next attempt', { skip }, () => {
+test('a UEFI variable has its old or its new value after a crash, and after a second crash', { skip }, () => {
   // If the rest of the longer data were left behind the shorter, it would look like a record.
   const [long, short] = [Buffer.alloc(900, Buffer.of(0xaa, 0x55, 0x3f, 0)), Buffer.alloc(100, 1)];
   const store = template();
@@ -61,13 +61,13 @@ test('only the state of the old record changes, and its time and attributes are 
   assert.equal(String(readVariable(changed, namesake)), 'own');
 });
 
-test('a record follows a header that the firmware did not finish', { skip }, () => {
+test('a new record is written after a header that the firmware left incomplete', { skip }, () => {
   const [, start, header] = writesToReplace(template(), kek, Buffer.alloc(500));
   const store = afterWrites(template(), [start!, header!]);
   assert.equal(writesToReplace(store, kek, Buffer.alloc(1))[1]!.offset, start!.offset + 60);
 });
 
-test('a crash leaves no bytes in the free space, with which the firmware would not start', { skip }, () => {
+test('a crash leaves the free space erased, which the firmware needs in order to start', { skip }, () => {
   const store = template();
   const writes = writesToReplace(store, kek, Buffer.alloc(900, 1));
   // The first two bytes of a record are in one sector, so they cannot be torn.
@@ -93,7 +93,7 @@ test('a certificate is not taken from the program unless it has the right finger
   assert.throws(() => planEnrollment(store, supply), /does not have the certificate .*KEK 2K CA 2023/);
 });
 
-test('a store with any sizes in its records and lists is read or called damaged', { skip }, () => {
+test('a store with corrupt size fields is either usable or reported as damaged', { skip }, () => {
   const store = template();
   const data = readVariable(store, kek)!;
   const data_at = data.byteOffset - store.byteOffset;

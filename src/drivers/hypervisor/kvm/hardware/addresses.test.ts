@@ -150,7 +150,7 @@ test('a CD-ROM drive does not move into the place of a removed disk', async (t) 
   }
 });
 
-test('devices stay when there come to be more or fewer of them than hotplug has slots for', async (t) => {
+test('devices keep their addresses when their number crosses the number of hotplug slots', async (t) => {
   const { spec, boot } = await host(t);
   const all = [...Array(16).keys()];
   const few = await boot(spec({}, all, [0, 1, 2, 3]));

@@ -23,7 +23,9 @@ const never = new AbortController().signal;
 const nothing = () => undefined;
 const loopback = '127.0.0.1';
 
-test('a guest goes on elsewhere where it stood still here', { skip }, async (t) => {
+test('a migrated guest is paused on the source, and resumes on the target without a reboot', {
+  skip,
+}, async (t) => {
   const { source, target, guest, copy } = await setUp(t);
   assert.match(String(copy.hvparams['machine_version']), /^pc-i440fx-\d/);
   await target.driver.migration.receive(copy, false, loopback, 0);
@@ -52,7 +54,7 @@ test('a guest goes on elsewhere where it stood still here', { skip }, async (t) 
   await ticks(target, guest);
 });
 
-test('a copy that cannot load the state is reported, and the guest can continue here', {
+test('a target that cannot load the state is reported, and the guest resumes on the source', {
   skip,
 }, async (t) => {
   const { source, target, guest, copy } = await setUp(t);
@@ -93,7 +95,7 @@ test('a copy that cannot load the state is reported, and the guest can continue 
   await ticks(source, guest);
 });
 
-test('a guest that was sent and stays after all goes on here', { skip }, async (t) => {
+test('a guest resumes on the source after a rollback, and can migrate again', { skip }, async (t) => {
   const { source, target, guest, copy } = await setUp(t);
   await target.driver.migration.receive(copy, false, loopback, 0);
   await source.driver.migration.send(
@@ -124,7 +126,7 @@ test('a guest that was sent and stays after all goes on here', { skip }, async (
   await ticks(target, guest);
 });
 
-test('nobody is let in without the key, and the guest runs on', { skip }, async (t) => {
+test('a migration with the wrong key fails, and the guest keeps running', { skip }, async (t) => {
   const { source, target, guest, copy } = await setUp(t);
   await target.driver.migration.receive(copy, false, loopback, 0);
   const door = await target.driver.migration.endpoint(guest.name);
@@ -137,7 +139,7 @@ test('nobody is let in without the key, and the guest runs on', { skip }, async 
   await ticks(source, guest);
 });
 
-test('what is told to end ends, and the guest runs on', { skip }, async (t) => {
+test('a canceled migration ends, and the guest keeps running', { skip }, async (t) => {
   const { source, target, guest, copy } = await setUp(t);
   await target.driver.migration.receive(copy, false, loopback, 0);
   const door = await target.driver.migration.endpoint(guest.name);
@@ -150,7 +152,7 @@ test('what is told to end ends, and the guest runs on', { skip }, async (t) => {
   await ticks(source, guest);
 });
 
-test('a host that falls silent in the handshake holds up the guest for seconds, not for ever', {
+test('a migration times out if the target hangs in the handshake, and the guest keeps running', {
   skip: skip || needsRoot(),
 }, async (t) => {
   const { source, guest } = await setUp(t);
@@ -167,7 +169,7 @@ test('a host that falls silent in the handshake holds up the guest for seconds, 
   assert.equal(await source.driver.migration.abort(guest.name), 'running');
 });
 
-test('nothing to be sent where nobody waits', { skip }, async (t) => {
+test('a host that expects no incoming migration refuses to give an endpoint', { skip }, async (t) => {
   const { source, guest } = await setUp(t);
   await assert.rejects(source.driver.migration.endpoint(guest.name), /not waiting for an incoming migration/);
 });
@@ -210,7 +212,7 @@ async function setUpLocal(t: TestContext): Promise<Rig & { paths: readonly (read
   return { ...rig, guest: local, copy: { ...described, epoch: 4, disks: there }, paths };
 }
 
-test('what is on the disks of its host goes along', { skip }, async (t) => {
+test('a migration copies the local disks, and then the memory', { skip }, async (t) => {
   const { source, target, guest, copy, paths } = await setUpLocal(t);
   await target.driver.migration.receive(copy, true, loopback, 0);
   await target.driver.migration.receive(copy, true, loopback, 0); // Repeating the call changes nothing.
@@ -260,7 +262,7 @@ test("a guest resumes before the rollback if the target's storage hangs at the s
   await ticks(source, guest);
 });
 
-test('when the other host goes away while disks are sent, the guest runs on and can be sent once more', {
+test('a guest keeps running if the target dies during the disk copy, and can be sent again', {
   skip,
 }, async (t) => {
   const { source, target, guest, copy, paths } = await setUpLocal(t);
@@ -294,7 +296,7 @@ test('when the other host goes away while disks are sent, the guest runs on and 
   assert.equal((await readFile(paths[0]![0])).length, disk_bytes);
 });
 
-test('an emulated guest stands still from the beginning, and runs on when it is not sent after all', {
+test('an emulated guest is paused during its migration, and can resume after a cancellation', {
   skip,
 }, async (t) => {
   const { source, target, guest, copy } = await setUp(t);

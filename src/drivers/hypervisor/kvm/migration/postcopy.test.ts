@@ -34,7 +34,7 @@ const ballast_mib = 24;
 const never = new AbortController().signal;
 const nothing = () => undefined;
 
-test('memory may follow when all was sent once, or at once where the guest stands still', () => {
+test('post-copy starts after the first pass over the memory, or at once for a paused guest', () => {
   const info = (status: string, looks: number) => ({
     status,
     ram: { transferred: 1, remaining: 1, mbps: 1, 'dirty-sync-count': looks },
@@ -52,7 +52,7 @@ test('memory may follow when all was sent once, or at once where the guest stand
   assert.equal(isTimeForPostcopy({ status: 'active' }, false), false);
 });
 
-test('a guest is handed over when memory is sent after it, not when QEMU is only about to stop it', () => {
+test('a guest counts as handed over only when QEMU has stopped it and sent post-copy pages', () => {
   const info = (status: string, bytes?: number) => ({
     status,
     ram: {
@@ -91,7 +91,7 @@ async function handOver({ source, target, guest, copy }: Rig) {
   return source.driver.migration.send(guest.name, door, limits, nothing, never);
 }
 
-test('a guest goes on before its memory is there, and finds all of it as it was, though the connection breaks', {
+test('a post-copy guest resumes on the target, and its memory is intact after a broken connection', {
   skip,
 }, async (t) => {
   const rig = await setUp(t, 'churn', false, [], ballast_mib);
@@ -124,7 +124,7 @@ test('a guest goes on before its memory is there, and finds all of it as it was,
   );
 });
 
-test('a broken connection is made anew while the main loop of the copy waits for a page', {
+test('a post-copy reconnects while the main loop of the target QEMU waits for a page', {
   skip,
 }, async (t) => {
   const rig = await setUp(t, 'churn', false, [], ballast_mib);
@@ -171,7 +171,7 @@ test('a status that Skein does not know never ends a post-copy', async () => {
   await assert.rejects(isWhole(saying('postcopy-new'), 0), /status "postcopy-new"/);
 });
 
-test('a guest that writes faster than it can be sent goes on elsewhere after its first full pass', {
+test('a guest that writes faster than its memory is sent switches to post-copy after one pass', {
   skip,
 }, async (t) => {
   const rig = await setUp(t, 'churn');
@@ -232,7 +232,7 @@ test('a post-copy whose target hangs is not canceled, and its guest continues an
   assert.match(await consoleOf(target, guest), /^\.+$/);
 });
 
-test('where QEMU may not use userfaultfd, its host says so, and the guest comes with all of its memory', {
+test('a target without userfaultfd reports that, and the guest migrates without post-copy', {
   skip: skip || needsRoot(),
 }, async (t) => {
   const { source, target, guest, copy } = await setUp(t, 'churn', false);

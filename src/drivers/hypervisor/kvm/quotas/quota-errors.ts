@@ -1,4 +1,4 @@
-/** Makes QEMU treat an exceeded quota as a full disk (docs/internals/quotas.md). */
+/** Makes QEMU treat an exceeded quota as a full disk (docs/internals/hung-storage.md, "Quotas"). */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';

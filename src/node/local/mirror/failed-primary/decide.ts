@@ -1,8 +1,8 @@
 /**
  * Pure functions that decide what happens to a guest whose primary storage has returned an error
- * (docs/internals/failed-primary.md). The guest stays paused until the Raft log has either `mirror-switched`
- * (the guest continues on its secondary replicas) or `mirror-failed` (it does not). The first is refused
- * after the second, so a proposal with an unknown outcome does no harm.
+ * (docs/internals/mirror.md, "The switch to the secondary"). The guest stays paused until the Raft log has
+ * either `mirror-switched` (the guest continues on its secondary replicas) or `mirror-failed` (it does not).
+ * The first is refused after the second, so a proposal with an unknown outcome does no harm.
  *
  * The gate is the process on this host that forwards the guest's writes to the secondary. A disk's epoch is a
  * counter that rises when a replica goes out of sync.

@@ -2,7 +2,7 @@
  * Detects outdated replicas on this host, such as a restored earlier copy. Each replica stores a generation,
  * which is a number that is incremented while the replica is in use. Before a replica is used, its generation
  * is compared with the one in the Raft log, and any fault is recorded there
- * (docs/internals/replica-generations.md).
+ * (docs/internals/mirror.md, "Replica generations").
  */
 
 import { faultOn, faultText, isAbsent, recordedGeneration } from '../../../../config/disks/generations.ts';

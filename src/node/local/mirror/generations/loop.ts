@@ -1,7 +1,7 @@
 /**
  * Increments ("advances") the generation numbers of this host's replicas while they are being written, so
- * that an earlier copy of a replica can be recognized (docs/internals/replica-generations.md). A guest's
- * writes never wait for this.
+ * that an earlier copy of a replica can be recognized (docs/internals/mirror.md, "Replica generations"). A
+ * guest's writes never wait for this.
  */
 
 import { levelHasCommand } from '../../../../config/commands.ts';

@@ -124,7 +124,7 @@ const shown = ({ name, verb }: Step): string =>
   verb === 'learn' ? name : `${name.replace(/uuid-\d+/, 'UUID')}:${verb}`;
 
 for (const [source, op, expected] of cases)
-  test(`the steps that create an instance from ${source}`, async () => {
+  test(`an instance is created from ${source} in the expected steps`, async () => {
     assert.deepEqual((await stepsOf(op)).map(shown), expected.split(/\s+/));
   });
 

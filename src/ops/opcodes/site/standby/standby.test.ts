@@ -82,7 +82,7 @@ test('every opcode on an instance is either allowed or refused on a standby', as
   );
 });
 
-test("a point sets the guest's hardware, but nothing of the host, and this site's host settings stay", async (t) => {
+test("a recovery point sets the guest's hardware, but not the host-level parameters", async (t) => {
   const w = world(t, addProd);
   w.apply({ type: 'cluster-set', time: 1, changes: { enabled_hypervisors: ['kvm'] } });
   const hvparams = {
@@ -115,7 +115,7 @@ test("a point sets the guest's hardware, but nothing of the host, and this site'
   assert.deepEqual([renamed.name, renamed.hvparams['kernel_path']], ['www', '/boot/own']);
 });
 
-test('a missing link, network, security group or project is reported, and costs neither the point nor the standby', async (t) => {
+test('a missing link, network, security group or project is reported, and no data is lost', async (t) => {
   const w = world(t);
   const cases = [
     [{ nicparams: { link: 'storage', vlan: '.7' } }, /no network for "storage.7"/],
@@ -305,7 +305,7 @@ test('text from the other site cannot add an option of the hypervisor, or name a
   }
 });
 
-test('a damaged point does not cost the disks of a standby, even on a dead host', async (t) => {
+test('a standby keeps its disks if a recovery point is damaged, even on a dead host', async (t) => {
   const w = world(t, (each) => addStandby(each, 'file'), {
     call({ verb }) {
       if (verb === 'backup.verify') throw new NodeCallError('failed', 'wrong checksum');
@@ -319,7 +319,7 @@ test('a damaged point does not cost the disks of a standby, even on a dead host'
   assert.deepEqual([replicaOf(w).applied, web(w)!.disks], [pointNumber(1), ['disk-web']]);
 });
 
-test('a damaged point does not cost the disks of a former primary that could not save them as a point', async (t) => {
+test('a damaged recovery point does not overwrite the unsaved disks of a former primary', async (t) => {
   const w = world(t, (each) => addStandby(each, 'file'), {
     call({ verb }) {
       if (verb === 'replica.seed') throw new NodeCallError('failed', 'no space left');

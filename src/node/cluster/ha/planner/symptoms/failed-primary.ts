@@ -1,6 +1,7 @@
 /**
- * The symptom of a primary replica that has failed or is outdated (docs/internals/failed-primary.md). The
- * host itself switches a running guest to its secondary replicas, because the guest's writes wait meanwhile.
+ * The symptom of a primary replica that has failed or is outdated
+ * (docs/internals/mirror.md, "The switch to the secondary"). The host itself switches a running guest to its
+ * secondary replicas, because the guest's writes wait meanwhile.
  */
 import { faultOn } from '../../../../../config/disks/generations.ts';
 import { isSwitched } from '../../../../../config/disks/switched.ts';

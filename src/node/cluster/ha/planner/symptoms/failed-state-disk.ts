@@ -1,7 +1,7 @@
 /**
  * The symptom of a mirrored guest whose primary replica could not save its UEFI variables or its TPM
- * (docs/internals/failed-primary.md). A migration carries both from memory, whereas a restart would lose the
- * variables that were not saved.
+ * (docs/internals/mirror.md, "The switch to the secondary"). A migration carries both from memory, whereas a
+ * restart would lose the variables that were not saved.
  */
 import type { Instance } from '../../../../../config/model.ts';
 import type { LiveNode } from '../../../../../ops/types.ts';

@@ -1,6 +1,6 @@
 /**
  * The symptoms of a mirrored guest whose primary node's storage hangs or is full
- * (docs/internals/hung-primary.md).
+ * (docs/internals/mirror.md, "Hung storage").
  */
 import { byUuid } from '../../../../../config/by-uuid.ts';
 import type { Disk, Node } from '../../../../../config/model.ts';
