@@ -52,11 +52,7 @@ for (const [what, guests, expected] of [
     [1, 2, 3].map(() => guest({ catalogs: [root] })),
     'fits, fits, fits',
   ],
-  [
-    'the disks of earlier guests keep their space',
-    [1, 2, 3].map(() => guest({ pools: [root] })),
-    'fits, fits, may fail',
-  ],
+  ['earlier disks keep their space', [1, 2, 3].map(() => guest({ pools: [root] })), 'fits, fits, may fail'],
   [
     "an earlier guest's disk takes the space for merging",
     [guest({ pools: [root] }), guest({ temp: root })],

@@ -20,7 +20,7 @@ test('two files run at once unless one must be alone, and an unmeasured file cou
   assert.equal(durationOf([status('a', {}, { seconds: 100 }), status('b', { alone: true })]), 350);
 });
 
-test('CI runs the gate, then failed files, then those of the change, and then the oldest', () => {
+test('CI runs the gate, failed files, files that cover the change, and then the stalest', () => {
   const all = [
     status('recent', {}, on(9)),
     status('old', {}, on(2)),

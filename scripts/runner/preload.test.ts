@@ -7,7 +7,7 @@ import { test } from 'node:test';
 
 const preload = join(import.meta.dirname, 'preload.ts');
 
-test('an error that nobody caught still fails, whatever it came out of', (t) => {
+test('an uncaught exception or an unhandled rejection still fails a test', (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'light-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const run = (body: string) => {

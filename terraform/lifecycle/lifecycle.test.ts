@@ -70,7 +70,7 @@ test('ambiguous names and fractions are refused', () => {
   assert.throws(() => validate(attributes, vm({ disk: [disk('a', 0.5)] })), /whole number/);
 });
 
-test('only its own cluster can say that an instance is deleted, and only to a token that sees all', async () => {
+test('an instance counts as deleted only in its own cluster, and if the token sees all', async () => {
   const read = (cluster_name, right) =>
     refresh({ caller: { cluster_name, rights: [right] }, request: async () => ({ data: [] }) }, instance, {
       state: vm(),

@@ -37,7 +37,7 @@ describe('the replicas of a mirrored disk', { timeout: 600_000 }, () => {
     return one[0]!;
   }
 
-  test('the replicas are identical after a shutdown, and no restart, failover or crash copies them in full', async (t) => {
+  test('the replicas are identical after a shutdown, and a restart needs no full copy', async (t) => {
     await inSync(lab, leader);
     /**
      * Returns the bytes that the secondary's NBD export has written and read since its start, or null if

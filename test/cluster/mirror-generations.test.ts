@@ -60,42 +60,36 @@ test('an outdated replica never replaces a current one', { timeout: 600_000 }, a
   await run(`add -t mirror -s ${record_disk_mib}m -O os-image=${image} --no-nics -B memory=32m -n n2:n3`);
   await writesOn('n2');
 
-  await t.test(
-    'the guest fails over if its primary returns from a power cut with an earlier copy',
-    async () => {
-      await waitUntil(() => generation('n2'), 'a generation');
-      save('n2');
-      const saved = generation('n2');
-      // Seeing a second new generation proves that the first one has been recorded in the cluster's state.
-      await waitUntil(() => generation('n2') > saved + 1, 'two later generations');
-      booted_after = acknowledged = lastRecord('n2');
-      await labPowerOff(lab, 'n2');
-      restore('n2');
-      await labPowerOn(lab, 'n2');
-      await writesOn('n3');
-      await bothAreComplete();
-      await waitUntil(
-        async () => /n2 is an earlier copy/.test((await cli(lab, 'n1', ['alert', 'list'])).stdout),
-        'the alert',
-      );
-    },
-  );
+  await t.test('the guest fails over if its primary reboots with an outdated replica', async () => {
+    await waitUntil(() => generation('n2'), 'a generation');
+    save('n2');
+    const saved = generation('n2');
+    // Seeing a second new generation proves that the first one has been recorded in the cluster's state.
+    await waitUntil(() => generation('n2') > saved + 1, 'two later generations');
+    booted_after = acknowledged = lastRecord('n2');
+    await labPowerOff(lab, 'n2');
+    restore('n2');
+    await labPowerOn(lab, 'n2');
+    await writesOn('n3');
+    await bothAreComplete();
+    await waitUntil(
+      async () => /n2 is an earlier copy/.test((await cli(lab, 'n1', ['alert', 'list'])).stdout),
+      'the alert',
+    );
+  });
 
-  await t.test(
-    'no write is lost if the secondary of a stopped instance is restored from a copy',
-    async () => {
-      save('n2');
-      acknowledged = lastRecord('n3');
-      await writesOn('n3');
-      await run('shutdown --timeout 0');
-      clearConsoles();
-      booted_after = acknowledged;
-      restore('n2');
-      await run('startup');
-      await writesOn('n3');
-      await bothAreComplete();
-    },
-  );
+  await t.test('no write is lost if a stopped instance gets an outdated secondary', async () => {
+    save('n2');
+    acknowledged = lastRecord('n3');
+    await writesOn('n3');
+    await run('shutdown --timeout 0');
+    clearConsoles();
+    booted_after = acknowledged;
+    restore('n2');
+    await run('startup');
+    await writesOn('n3');
+    await bothAreComplete();
+  });
 
   await t.test('the guest migrates if its primary replica is deleted while it runs', async () => {
     rmSync(dirOf('n3'), { recursive: true });
@@ -106,26 +100,23 @@ test('an outdated replica never replaces a current one', { timeout: 600_000 }, a
     await bothAreComplete();
   });
 
-  await t.test(
-    'the guest does not start until the administrator chooses one of two restored replicas',
-    async () => {
-      await waitUntil(() => generation('n3'), 'the first generation of the new replica');
-      for (const node of ['n2', 'n3']) save(node);
-      acknowledged = lastRecord('n2');
-      await writesOn('n2');
-      await run('shutdown --timeout 0');
-      clearConsoles();
-      for (const node of ['n2', 'n3']) restore(node);
-      const before = ['n2', 'n3'].map((node) => imagesOf(lab, node)[0]);
-      assert.equal((await cli(lab, 'n1', words('startup'))).code, 1);
-      for (const line of ['startup', 'failover -f', 'replace-disks -s'])
-        assert.match((await cli(lab, 'n1', words(line))).stderr, /--from-kept-replica -n n3 web1/, line);
-      assert.ok(['n2', 'n3'].every((node, at) => imagesOf(lab, node)[0].equals(before[at])));
-      await run('failover -f --from-kept-replica -n n3');
-      await run('startup');
-      await writesOn('n3');
-      await run('replace-disks -n n2');
-      await bothAreComplete();
-    },
-  );
+  await t.test('the administrator must choose a replica if both are outdated', async () => {
+    await waitUntil(() => generation('n3'), 'the first generation of the new replica');
+    for (const node of ['n2', 'n3']) save(node);
+    acknowledged = lastRecord('n2');
+    await writesOn('n2');
+    await run('shutdown --timeout 0');
+    clearConsoles();
+    for (const node of ['n2', 'n3']) restore(node);
+    const before = ['n2', 'n3'].map((node) => imagesOf(lab, node)[0]);
+    assert.equal((await cli(lab, 'n1', words('startup'))).code, 1);
+    for (const line of ['startup', 'failover -f', 'replace-disks -s'])
+      assert.match((await cli(lab, 'n1', words(line))).stderr, /--from-kept-replica -n n3 web1/, line);
+    assert.ok(['n2', 'n3'].every((node, at) => imagesOf(lab, node)[0].equals(before[at])));
+    await run('failover -f --from-kept-replica -n n3');
+    await run('startup');
+    await writesOn('n3');
+    await run('replace-disks -n n2');
+    await bothAreComplete();
+  });
 });

@@ -23,7 +23,7 @@ const most_after_release_ms = 6_000;
 describe('self-fencing', { timeout: 500_000 }, () => {
   const started = suiteLab({ lease: 'default', hypervisor: 'kvm' });
 
-  test('a guest survives one hung agent, but is self-fenced and fails over if every agent hangs', async (t) => {
+  test('a guest survives one hung agent, but is self-fenced if every agent hangs', async (t) => {
     const lab = started();
     const leader = await leaderOf(lab);
     const [host = ''] = othersThan(lab, leader);

@@ -26,7 +26,7 @@ const skip =
 const without_aes = '-global x86_64-cpu.aes=off -global Westmere-v1-x86_64-cpu.misalignsse=on';
 const common = 'Nehalem-v1,+pdpe1gb';
 
-test('the common CPU model', { skip }, async (t) => {
+test('guests migrate between different CPUs with the common CPU model', { skip }, async (t) => {
   const dir = programDirectory(t);
   const script = `#!/bin/sh
 case "$*" in

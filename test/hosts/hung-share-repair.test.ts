@@ -10,7 +10,7 @@ import { addRecordGuest, recorderOf } from '../long/add-record-guest.ts';
 const skip = process.getuid?.() !== 0 && 'needs root';
 const timeout_ms = 210_000;
 
-test('the other guest migrates, and the hung one fails over once its host may be switched off', {
+test('on a hung share, the hung guest fails over once its host may be powered off, and another migrates', {
   skip,
 }, async (t) => {
   const ending = new AbortController();

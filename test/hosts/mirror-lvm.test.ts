@@ -8,7 +8,9 @@ import { waitUntil } from '../cluster/support.ts';
 import { recordGuest } from '../long/record-guest.ts';
 import { ok, type UmlHost, whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
 
-test('mirrored disks on logical volumes', { skip: await whyNoUmlHosts() }, async (t) => {
+test('a mirrored guest on logical volumes keeps its data through host and storage failures', {
+  skip: await whyNoUmlHosts(),
+}, async (t) => {
   const hosts = await withUmlHosts(t, 3);
   const [h1, h2, h3] = hosts as [UmlHost, UmlHost, UmlHost];
   const skein = async (line: string) => (await ok(h1.skein(...line.split(' ')))).trim();

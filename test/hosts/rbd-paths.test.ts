@@ -12,7 +12,7 @@ if (!skip) await isolateFromRealCeph();
 
 const timeout_ms = 210_000;
 
-test('guests on a Ceph that is partly broken', { skip }, async (t) => {
+test('a partial failure of Ceph is reported, and its guests recover', { skip }, async (t) => {
   const world = await withCephLab(t, { lease: 'default' });
   const { lab, ceph } = world;
   // This tells a fault of Ceph itself from one of Skein.

@@ -127,7 +127,7 @@ describe('Secure Boot certificates', { skip }, () => {
   const lab = suiteLab({ hypervisor: 'kvm', lease: 'default' });
   const { run, attempt, row, stop, enroll, inSync, missing, storePath, add, boot } = guestsOf(lab, 'n3');
 
-  test('an older guest starts a loader of 2023 only after the command, also on its other replica', async () => {
+  test('an older guest boots a 2023 loader only after enroll-certificates', async () => {
     removeProgram();
     const output = await add('old', '-t', 'mirror', '-n', 'n1:n2');
     if (!is_installed) assert.match(output, /certificates of 2023.*apt-get install python3-virt-firmware/);
@@ -184,7 +184,7 @@ describe('Secure Boot certificates', { skip }, () => {
     }
   });
 
-  test('a new guest starts a loader of 2023, as its node has foretold', async () => {
+  test('a new guest boots a 2023 loader if its node reports no missing certificate', async () => {
     setProgram(launcherOf(roots.trixie));
     const report = await lab().node('n3').call('node.secure-boot', { node: 'n1', hypervisor: 'kvm' });
     assert.deepEqual([report.certificates?.missing, report.problem], [[], null]);

@@ -8,7 +8,7 @@ import { rowOf, rows, waitUntil, withLab } from '../cluster/support.ts';
 import { confirm, no_browser } from './browser.ts';
 import { openLaptop, withBrowser } from './support/laptop.ts';
 
-test('dialogs without dead ends', { skip: no_browser, timeout: 400_000 }, async (t) => {
+test('a dialog offers a way to resolve a refusal', { skip: no_browser, timeout: 400_000 }, async (t) => {
   const lab = await withLab(t, { hypervisor: 'kvm', lease: 'default' });
   const { page, run, open, button, field, sees, act, inspect } = await openLaptop(await withBrowser(t), lab);
   const instance = (name: string) => rowOf(lab, 'n1', 'instance', name);

@@ -9,7 +9,10 @@ import { rowOf, withLab } from '../cluster/support.ts';
 import { confirm, no_browser } from './browser.ts';
 import { openLaptop, withBrowser } from './support/laptop.ts';
 
-test('tasks that need no shell', { skip: no_browser, timeout: 400_000 }, async (t) => {
+test('common tasks can be done in the web interface, without a shell', {
+  skip: no_browser,
+  timeout: 400_000,
+}, async (t) => {
   const lab = await withLab(t, { nodes: 2, lease: 'default' });
   const browser = await withBrowser(t);
   const { page, run, open, button, link, field, sees, act, inspect } = await openLaptop(browser, lab);

@@ -154,7 +154,7 @@ for (const { caller, is_member } of callers)
       await vm.refuses({}, /db.shop was not found, but it may be hidden/);
     });
 
-    test('only a changed image replaces it, and never right after an import or while it is protected', async () => {
+    test('a changed image replaces an instance, unless it was just imported or is protected', async () => {
       const vm = await manage('old', {
         os: null,
         image: 'one',
@@ -185,7 +185,7 @@ for (const { caller, is_member } of callers)
       assert.notEqual(await field('old', 'uuid'), uuid);
     });
 
-    test('it follows its UUID through changes that others make', async () => {
+    test('the resource tracks its instance by UUID when others rename, remove or re-create it', async () => {
       const vm = await manage('app');
       await converge(vm);
       vm.set({ vcpus: 2 });

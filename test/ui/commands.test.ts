@@ -165,7 +165,7 @@ agent.handle('query2', () => ({ fields: [], data: [[[0, 'web1']]], stale_ms: nul
 
 for (const action of actions) test(action.title, () => assertEquivalent(agent, action));
 
-test('a migration to a node without a replica', async (t) => {
+test('the command shown for a migration to a node without a replica matches the action', async (t) => {
   const current = await startFakeAgent();
   t.after(() => current.close());
   const cluster = [{ feature_level: 7 }];

@@ -42,7 +42,7 @@ test('the removal of a network checks all of its groups first', () => {
   assert.deepEqual(groups, [['a', 'b']]);
 });
 
-test('only what the refusal names can be given up', () => {
+test('a dialog offers to give up only the kinds of data that the refusal names', () => {
   const offered = (kinds: string[]) =>
     overridesOf(removeNode('n3'), because('node-has-only-copies', { kinds })).map(({ params }) => params);
   assert.deepEqual(offered(['backups']), [{ give_up: ['backups'] }]);

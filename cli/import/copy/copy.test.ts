@@ -63,7 +63,7 @@ async function fetched(file: SourceFile, path: string, limit = Infinity) {
   return bytes;
 }
 
-test('a backing chain is copied in its current state, and a copy is reused until the source changes', async (t) => {
+test('a backing chain is copied as it is now, and a copy is reused until it changes', async (t) => {
   const { sh, imported, said } = rig(t);
   sh(`head -c 3M /dev/urandom > base
     qemu-img create -f qcow2 -F raw -b base middle; qemu-io -c 'write -P 1 0 1M' middle

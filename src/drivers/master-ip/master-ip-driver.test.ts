@@ -166,7 +166,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
     await ip('link', 'set', 'peer0', 'up');
   });
 
-  test('the address is removed directly if the stop script fails or hangs, and the error says so', async (t) => {
+  test('the address is removed directly, with an error, if the stop script fails or hangs', async (t) => {
     await network();
     const failing = await script(t, 'echo broken >&2; exit 5');
     const hanging = await script(t, 'sleep 300');

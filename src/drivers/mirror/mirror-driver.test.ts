@@ -171,48 +171,42 @@ test('the driver mirrors a disk between two hosts', { skip: await missing() }, a
     assert.equal(pair.replicated(), 4);
   });
 
-  await t.test(
-    'writes continue after both gates are killed and set up again, with a new export',
-    async () => {
-      const tagOf = async () => (await two.keeper.list()).find(({ name }) => name === `export/${disk}`)?.tag;
-      const before = await tagOf();
-      await two.keeper.kill('gate', timeout_ms);
-      await one.keeper.kill('gate', timeout_ms);
-      assert.deepEqual(await one.driver.status(), []);
-      const asked = pair.write(5);
-      await pair.follow(1);
-      assert.equal((await pair.primary()).mode, 'hold');
-      await one.driver.relay(disk, 1);
-      assert.equal(await asked, 0);
-      assert.equal(pair.replicated(), 5);
-      assert.notEqual(await tagOf(), before);
-    },
-  );
+  await t.test('writes continue, with a new export, after both gates are killed and set up', async () => {
+    const tagOf = async () => (await two.keeper.list()).find(({ name }) => name === `export/${disk}`)?.tag;
+    const before = await tagOf();
+    await two.keeper.kill('gate', timeout_ms);
+    await one.keeper.kill('gate', timeout_ms);
+    assert.deepEqual(await one.driver.status(), []);
+    const asked = pair.write(5);
+    await pair.follow(1);
+    assert.equal((await pair.primary()).mode, 'hold');
+    await one.driver.relay(disk, 1);
+    assert.equal(await asked, 0);
+    assert.equal(pair.replicated(), 5);
+    assert.notEqual(await tagOf(), before);
+  });
 
-  await t.test(
-    'a closed replica refuses its former primary, even after a restart, until a new epoch',
-    async () => {
-      await two.driver.close(disk, 1);
-      assert.equal(
-        (await two.keeper.list()).some(({ name }) => name === `export/${disk}`),
-        false,
-      );
-      const asked = pair.write(6);
-      await pair.waits();
-      two.again();
-      await assert.rejects(pair.follow(1), /fenced up to epoch 1/);
-      assert.equal(pair.replicated(), 5);
-      // In a new epoch, the primary first continues without the secondary replica, and then replicates to it
-      // again.
-      await one.driver.lead(pair.spec(2, one), null);
-      await one.driver.release(disk, 2);
-      assert.equal(await asked, 5);
-      await pair.follow(2);
-      await one.driver.relay(disk, 2);
-      assert.equal(await pair.write(7), 0);
-      assert.equal(pair.replicated(), 7);
-    },
-  );
+  await t.test('a closed replica refuses its former primary, even after a restart', async () => {
+    await two.driver.close(disk, 1);
+    assert.equal(
+      (await two.keeper.list()).some(({ name }) => name === `export/${disk}`),
+      false,
+    );
+    const asked = pair.write(6);
+    await pair.waits();
+    two.again();
+    await assert.rejects(pair.follow(1), /fenced up to epoch 1/);
+    assert.equal(pair.replicated(), 5);
+    // In a new epoch, the primary first continues without the secondary replica, and then replicates to it
+    // again.
+    await one.driver.lead(pair.spec(2, one), null);
+    await one.driver.release(disk, 2);
+    assert.equal(await asked, 5);
+    await pair.follow(2);
+    await one.driver.relay(disk, 2);
+    assert.equal(await pair.write(7), 0);
+    assert.equal(pair.replicated(), 7);
+  });
 
   await t.test('unchanged data is not written again if both hosts were told to compare', async () => {
     const isWritten = async (): Promise<boolean> => {

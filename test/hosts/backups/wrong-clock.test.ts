@@ -11,7 +11,7 @@ import { cli, waitUntil, withLab } from '../../cluster/support.ts';
 import { skein } from '../projects/world.ts';
 import { powerOnWithClock } from '../support/shifted-clock.ts';
 
-test('what was made last is listed last and is kept, after a clock that was ahead and one that was behind', async (t) => {
+test('the latest backup is listed last and is kept, even if the clock was ahead or behind', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'skein-clock-'));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const [vault, key] = [join(dir, 'vault'), join(dir, 'key')];

@@ -6,7 +6,7 @@ import { whyNoEmulatedHost } from '../support/emulated-host.ts';
 import { ok } from '../support/uml-hosts.ts';
 import { addresses, slow_ms, withIommuCluster } from './iommu-hosts.ts';
 
-test('hosts with an IOMMU', { skip: await whyNoEmulatedHost() }, async (t) => {
+test('devices are passed through on hosts with an IOMMU', { skip: await whyNoEmulatedHost() }, async (t) => {
   const { hosts, skein } = await withIommuCluster(t);
   const [h1, h2] = hosts;
   const json = async (...args) => JSON.parse(await ok(skein('--json', ...args)));

@@ -49,7 +49,7 @@ test('the keeper starts a process once per name and tag, lists it, and kills it'
   await keeper.kill('guest/a', 5_000); // Killing a process that has already ended is no error.
 });
 
-test('an exit is reported with its status and log tail, after the whole process group has ended', async (t) => {
+test('an exit is reported with its status and log tail once the process group has ended', async (t) => {
   const { dir, keeper, spec } = await setUp(t);
   const exits: unknown[] = [];
   keeper.onExit((exit) => exits.push(exit));

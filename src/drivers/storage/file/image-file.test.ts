@@ -49,7 +49,7 @@ const code =
   (error: DriverError): boolean =>
     error.code === expected && message.test(error.message);
 
-test('create makes a sparse image with Ganeti’s name once, and remove deletes its directory too', async (t) => {
+test('create makes a sparse image with Ganeti’s name, and remove deletes its directory', async (t) => {
   const { base, driver, disk } = await setUp(t);
   assert.deepEqual(disk.logical_id, ['loop', `${base}/web1/${uuid}.sharedfile.disk0`]);
   const path = String(disk.logical_id[1]);

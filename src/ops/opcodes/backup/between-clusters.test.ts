@@ -119,7 +119,7 @@ const dyingAt =
     if (verb === wanted) world.evidence.set(node, { kind: 'horizon', text: 'silent' });
   };
 
-test('without a confirmed commit, the source keeps its disks and stays offline until set online', async (t) => {
+test('without a confirmed commit, the source keeps its disks and stays offline', async (t) => {
   for (const { world, left } of [
     await runWith(t, sending, { 'transfer.finish': { kind: 'unanswered', text: 'timeout' } }),
     await runWith(t, sending, { 'transfer.finish': { kind: 'received' } }),
@@ -162,7 +162,7 @@ test('a destination has committed before its receipt, and neither a cancel nor a
     assert.deepEqual(left, ['offline', false, 1, 'received']);
 });
 
-test('an instance from Ganeti is kept if data may have arrived, and removed if nobody connected', async (t) => {
+test('an instance from Ganeti is kept if data may have arrived, and is otherwise removed', async (t) => {
   const op = { ...arriving, source_x509_ca: 'ganeti' };
   assert.deepEqual((await runWith(t, op, {})).left, ['up', true, 1, undefined]);
   assert.deepEqual((await runWith(t, op, {}, dyingAt('transfer.receive'))).left, [

@@ -76,7 +76,7 @@ test("another instance's backup is deleted only on request", async () => {
   assert.match(await run(world, { ...remove, other_instance: true }, answers), /^success/);
 });
 
-test('a restored instance owns the earlier backups only if it takes the removed instance’s name', async () => {
+test('a restored instance owns earlier backups only under the removed instance’s name', async () => {
   const world = newWorld();
   await run(world, { ...restore, new_name: 'copy' });
   await run(world, { ...restore, new_name: 'web' });

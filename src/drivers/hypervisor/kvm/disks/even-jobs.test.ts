@@ -82,7 +82,7 @@ test('the job of a replaced replica ends only while the guest is paused', { skip
   assert.deepEqual([...new Set(events)], ['STOP', 'aborting', 'RESUME', 'created']);
 });
 
-test('a mirror job does not count as in sync if the hotplugged disk was written before it', {
+test('a mirror job is invalid if its hotplugged disk was written before it', {
   skip,
 }, async (t) => {
   const { plugUnmirrored, write, plug, job } = await start(t);

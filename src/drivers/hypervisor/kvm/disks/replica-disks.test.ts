@@ -25,7 +25,7 @@ async function begun(disks: readonly GuestDisk[]): Promise<readonly unknown[]> {
   return syncs;
 }
 
-test('a disk whose mirror has ended gets a full resync when the mirror of another disk restarts', async () => {
+test("a disk whose mirror has ended gets a full resync when another disk's mirror restarts", async () => {
   const disks = [mirrored('one'), mirrored('two')];
   assert.deepEqual(await begun(disks), ['none', 'none']);
   const later = withRenewed(disks, 'two', 5);
