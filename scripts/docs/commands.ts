@@ -104,11 +104,14 @@ function sections(command: Command, homes: Homes): readonly string[] {
   const elsewhere = [...Map.groupBy(all, (each) => homes.get(keyOf(each)) ?? heading)].filter(
     ([home, options]) => home !== heading && isWorthLink(home, options),
   );
-  const examples = examplesOf(command).flatMap(({ line, note }) => (note ? [`# ${note}`, line] : [line]));
+  // An example without a note shows little more than the usage line.
+  const examples = examplesOf(command).flatMap(({ line, note }) => (note ? [`# ${note}`, line] : []));
+  const usage = command.createHelp().commandUsage(command);
+  const has_usage = below.length === 0 && usage.replace(' [options]', '') !== heading;
   return [
     `${'#'.repeat(heading.split(' ').length)} ${heading}`,
     sentence(command.description()),
-    below.length === 0 ? `Usage: ${code(command.createHelp().commandUsage(command))}` : '',
+    has_usage ? `Usage: ${code(usage)}` : '',
     parameterTable(all.filter((each) => !elsewhere.some(([, options]) => options.includes(each)))),
     ...elsewhere.map(([home, options]) => linkLine(home, options)),
     examples.length === 0 ? '' : ['```sh', ...examples, '```'].join('\n'),
@@ -123,7 +126,7 @@ export async function commandsPage(): Promise<string> {
   const homes = homesOf(program, common);
   return page('Commands', [
     groups.map((group) => `[${group.name()}](#skein-${group.name()})`).join(', '),
-    'Every command takes these options. See also the [exit codes](exit-codes.md).',
+    'Every command takes these options, and shows further examples with `--help`. See also the [exit codes](exit-codes.md).',
     parameterTable(parameters(program)),
     `## ${common_heading}`,
     'Many commands share these options. Each command below names those that it takes.',

@@ -39,25 +39,43 @@ export function clusterParametersPage(): string {
   ]);
 }
 
+type Row = readonly string[];
+
+const rowsOf = ({ params }: (typeof hypervisors)[keyof typeof hypervisors]): readonly Row[] =>
+  Object.entries(params)
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, row]) => [
+      code(name),
+      code(String(row.default ?? '')),
+      prose(row.syntax),
+      row.concerns.replace('-', ' '),
+      sentence(row.help),
+    ]);
+
+/** A parameter that an earlier hypervisor has in the same form is only named. */
+function hypervisorSections(): readonly string[] {
+  const homes = new Map<string, string>();
+  return Object.entries(hypervisors).flatMap(([name, hypervisor]) => {
+    const rows = rowsOf(hypervisor);
+    for (const row of rows) if (!homes.has(row.join())) homes.set(row.join(), name);
+    const by_home = Map.groupBy(rows, (row) => homes.get(row.join())!);
+    const own = by_home.get(name);
+    by_home.delete(name);
+    return [
+      `## ${name}`,
+      own ? table(['Parameter', 'Default', 'Values', 'Concerns', 'Meaning'], own) : '',
+      ...[...by_home].map(
+        ([home, same]) => `As for [${home}](#${home}): ${same.map((row) => row[0]).join(', ')}`,
+      ),
+    ];
+  });
+}
+
 export function hypervisorParametersPage(): string {
   return page('Hypervisor parameters', [
     'Set them with `-H` of `skein instance add`, `skein instance modify`, `skein os modify` or `skein cluster modify`. ' +
       '`skein instance list-parameters` prints the same list, and [KVM](kvm.md) and [Xen](../guide/xen.md) explain their effects. ' +
       'Only those that concern the guest are replicated to a [second site](sites.md#standby-instances).',
-    ...Object.entries(hypervisors).flatMap(([hypervisor, { params }]) => [
-      `## ${hypervisor}`,
-      table(
-        ['Parameter', 'Default', 'Values', 'Concerns', 'Meaning'],
-        Object.entries(params)
-          .sort(([a], [b]) => (a < b ? -1 : 1))
-          .map(([name, row]) => [
-            code(name),
-            code(String(row.default ?? '')),
-            prose(row.syntax),
-            row.concerns.replace('-', ' '),
-            sentence(row.help),
-          ]),
-      ),
-    ]),
+    ...hypervisorSections(),
   ]);
 }

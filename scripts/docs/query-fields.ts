@@ -15,6 +15,27 @@ function generalized({ name, kind, doc }: Field): Field {
   return { name, kind, doc: doc.includes(quoted) ? `${doc.replace(quoted, '')} of that name` : doc };
 }
 
+/** Most kinds of objects have these fields, with the same meaning. */
+const common_fields: Readonly<Record<string, readonly [type: string, meaning: string]>> = {
+  ctime: ['timestamp', 'When the object was created'],
+  mtime: ['timestamp', 'When it was last modified'],
+  serial_no: ['number', 'A number that is incremented on each modification'],
+  uuid: ['text', 'Its UUID'],
+};
+
+const isCommon = ({ name, kind }: Field): boolean => common_fields[name]?.[0] === kind;
+
+const head = ['Field', 'Type', 'Meaning'];
+
+function section(kind: string, fields: readonly Field[]): readonly string[] {
+  const common = fields.filter(isCommon).map(({ name }) => code(name));
+  return [
+    `## ${kind}`,
+    fieldTable(fields.filter((field) => !isCommon(field))),
+    common.length === 0 ? '' : `[Common fields](#common-fields): ${common.join(', ')}`,
+  ];
+}
+
 function fieldTable(fields: readonly Field[]): string {
   const shown = fields.filter(({ name }) => !/\/[1-9]\d*$/.test(name)).map(generalized);
   const rows = [...Map.groupBy(shown, ({ kind, doc }) => `${kind} ${doc}`).values()].map((alike) => [
@@ -22,16 +43,18 @@ function fieldTable(fields: readonly Field[]): string {
     alike[0]!.kind,
     prose(alike[0]!.doc),
   ]);
-  return table(['Field', 'Type', 'Meaning'], rows);
+  return table(head, rows);
 }
 
 export function queryFieldsPage(): string {
   return page('Query fields', [
     'Use these fields with `-o` and `--filter` of the list commands, and with `/2/query` of the [remote API](remote-api.md). ' +
       'A field with `N` in its name exists for each disk or NIC, counted from 0.',
-    ...Object.entries(resources).flatMap(([kind, { fields }]) => [
-      `## ${kind}`,
-      fieldTable([...fields.values()]),
-    ]),
+    '## Common fields',
+    table(
+      head,
+      Object.entries(common_fields).map(([name, cells]) => [code(name), ...cells]),
+    ),
+    ...Object.entries(resources).flatMap(([kind, { fields }]) => section(kind, [...fields.values()])),
   ]);
 }
