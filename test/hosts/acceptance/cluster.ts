@@ -24,12 +24,14 @@ export class Cluster {
     this.hosts = hosts;
   }
 
-  /** Creates the cluster with mirrored disks and authentication. All other settings have their defaults. */
+  /** Creates the cluster with mirrored disks, authentication and emulation, and otherwise the defaults. */
   async create(): Promise<void> {
     const [first, ...others] = this.hosts;
     const options = ['--enabled-disk-templates', 'mirror,file', '--require-authentication', 'yes'];
     await until('the first agent', () => first!.run(['test', '-S', '/run/skein/api.sock']), slow_ms);
     await this.skein('cluster', 'init', '--primary-ip', first!.address, ...options, 'prod');
+    // The hosts have no KVM, which is a problem unless emulation was asked for.
+    await this.skein('cluster', 'modify', '-H', 'kvm:kvm_flag=disabled');
     for (const host of others) {
       const [line] = /skein join \S+/.exec(await first!.sh('skein node add 2>&1'))!;
       await host.run(line.split(' '), slow_ms);
@@ -45,7 +47,7 @@ export class Cluster {
   }
 
   /** The fields of one instance, node or job, separated by commas. */
-  #fields(noun: Noun, name: string, fields: string): Promise<string> {
+  fields(noun: Noun, name: string, fields: string): Promise<string> {
     return this.skein(noun, 'list', '--no-headers', '--separator', ',', '-o', fields, name);
   }
 
@@ -57,7 +59,7 @@ export class Cluster {
   async shows(noun: Noun, name: string, expected: Record<string, string>): Promise<void> {
     await this.#eventually(`${name} to have ${JSON.stringify(expected)}`, async () =>
       assert.equal(
-        await this.#fields(noun, name, Object.keys(expected).join()),
+        await this.fields(noun, name, Object.keys(expected).join()),
         Object.values(expected).join(),
       ),
     );
@@ -69,12 +71,12 @@ export class Cluster {
    */
   async hasLost({ name }: SystemdHost): Promise<void> {
     await this.#eventually(`${name} to be lost`, async () =>
-      assert.match(await this.#fields('node', name, 'condition'), /^lost\b/),
+      assert.match(await this.fields('node', name, 'condition'), /^lost\b/),
     );
   }
 
   async roles(instance: string): Promise<Roles> {
-    const names = (await this.#fields('instance', instance, 'pnode,snodes')).split(',');
+    const names = (await this.fields('instance', instance, 'pnode,snodes')).split(',');
     const [primary, secondary] = names.map((name) => this.hosts.find((host) => host.name === name));
     const third = this.hosts.find((host) => !names.includes(host.name));
     assert.ok(primary && secondary && third, `${instance} is on ${names}, expected two of the hosts`);
@@ -82,7 +84,7 @@ export class Cluster {
   }
 
   async makeLeader({ name }: SystemdHost): Promise<void> {
-    if ((await this.#fields('node', name, 'flags')) !== 'leader') await this.skein('raft', 'transfer', name);
+    if ((await this.fields('node', name, 'flags')) !== 'leader') await this.skein('raft', 'transfer', name);
     await this.shows('node', name, { flags: 'leader' });
   }
 

@@ -21,8 +21,6 @@ export class Guest {
    */
   get parameters(): string {
     return [
-      // `cluster verify` accepts emulation only if it was asked for.
-      'kvm_flag=disabled',
       'cpu_type=qemu64',
       'kernel_path=/share/guest/kernel',
       'initrd_path=/share/guest/initrd',

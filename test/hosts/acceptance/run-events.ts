@@ -13,8 +13,8 @@ const missing =
   ((await findProgram('psql')) === null && 'needs the Debian package postgresql-client');
 
 let cleanup = new AsyncDisposableStack();
-/** The cluster under test. The first event that runs creates it, and later events share it. */
-let shared: Promise<Site> | null = null;
+/** The cluster under test. The first event that runs creates it, and later events of its list share it. */
+let shared: { readonly events: readonly Event[]; readonly site: Promise<Site> } | null = null;
 const rows: (readonly string[])[] = [];
 
 async function removeSite(): Promise<void> {
@@ -35,8 +35,9 @@ export function testEvents(events: readonly Event[], release?: string): void {
   const skip = missing || (release !== undefined && whyNoRelease(release));
   for (const event of events)
     test(event.name, { skip, timeout: 2_400_000 }, async (t) => {
-      shared ??= createSite(cleanup, release);
-      const site = await shared;
+      if (shared?.events !== events) await removeSite();
+      shared ??= { events, site: createSite(cleanup, release) };
+      const site = await shared.site;
       let result: Result | null = null;
       try {
         result = await measure(site, event);
