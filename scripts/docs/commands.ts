@@ -70,6 +70,11 @@ function parameterTable(list: readonly Parameter[]): string {
 type Homes = ReadonlyMap<string, string>;
 
 const common_heading = 'Common options';
+const job_heading = 'Job options';
+const job_flags: readonly string[] = ['--submit', '--print-jobid', '--priority', '--reason', '--dry-run'];
+
+const isForJobs = (option: Parameter): boolean => job_flags.includes(flagOf(option)!);
+const isShared = (heading: string): boolean => heading === common_heading || heading === job_heading;
 
 const headingOf = (command: Command): string =>
   command.parent ? `${headingOf(command.parent)} ${command.name()}` : command.name();
@@ -84,17 +89,19 @@ function homesOf(program: Command, common: readonly Parameter[]): Homes {
   return new Map([
     ...largest_last.flatMap((command) => homesAt(headingOf(command), parameters(command))),
     ...homesAt(common_heading, common),
+    ...homesAt(job_heading, common.filter(isForJobs)),
   ]);
 }
 
 /** A link for a single option would be no shorter than its description. */
 const isWorthLink = (heading: string, options: readonly Parameter[]): boolean =>
-  heading === common_heading || options.length > 1;
+  isShared(heading) || options.length > 1;
 
 function linkLine(heading: string, options: readonly Parameter[]): string {
   const link = `[${heading}](#${heading.toLowerCase().replaceAll(' ', '-')})`;
+  if (heading === job_heading && options.length === job_flags.length) return link;
   const flags = options.map((option) => code(flagOf(option)!)).join(', ');
-  return `${heading === common_heading ? link : `As for ${link}`}: ${flags}`;
+  return `${isShared(heading) ? link : `As for ${link}`}: ${flags}`;
 }
 
 function sections(command: Command, homes: Homes): readonly string[] {
@@ -130,7 +137,10 @@ export async function commandsPage(): Promise<string> {
     parameterTable(parameters(program)),
     `## ${common_heading}`,
     'Many commands share these options. Each command below names those that it takes.',
-    parameterTable(common),
+    parameterTable(common.filter((option) => !isForJobs(option))),
+    `## ${job_heading}`,
+    'A command that links to this section takes all of these options, unless it names some of them.',
+    parameterTable(common.filter(isForJobs)),
     ...groups.flatMap((group) => sections(group, homes)),
   ]);
 }

@@ -41,6 +41,7 @@ test('the command reference describes each option, at its command or at a sectio
   function check(command: Command, path: string): void {
     const lines = sections.get(path)!;
     const named_rows = lines.flatMap((line) => {
+      if (line === '[Job options](#job-options)') return rowsOf(sections.get('Job options')!);
       const home = /^(?:As for )?\[(.+?)\]\(#.+\): `/.exec(line)?.[1];
       if (home === undefined) return [];
       return matchesIn(line, /`([^`]+)`/g).flatMap((flag) =>

@@ -143,3 +143,14 @@ test('pages that the source names exist', () => {
   );
   assert.deepEqual(wrong, []);
 });
+
+test('no part of the manual has grown beyond its number of words', () => {
+  // Together, the limits are 175,000 words. A limit for each page would only move text to other pages.
+  const max_words = { '.': 5_500, guide: 41_950, runbooks: 9_400, reference: 85_250, internals: 32_900 };
+  const too_long = Object.entries(max_words).flatMap(([folder, limit]) => {
+    const text = globSync(`docs/${folder}/*.md`, { cwd: root }).map(read).join('\n');
+    const words = text.match(/\S+/g)!.length;
+    return words > limit ? `docs/${folder} has ${words} words, but its limit is ${limit}` : [];
+  });
+  assert.deepEqual(too_long, []);
+});
