@@ -174,7 +174,7 @@ test('a leader whose disk stays full exits, and the others keep all acknowledged
     if (leader.disk.size('reserve') < 0)
       leader.disk.faults.capacity_bytes = Math.min(leader.disk.faults.capacity_bytes, used() + 600);
   }
-  assert.ok(leader.node.lines.some((line) => line.includes('warn')) || acknowledged.length > 1);
+  assert.ok(acknowledged.length > 1, 'no entry was acknowledged while the disk filled up');
   assert.match(leader.node.fatal_reason ?? '', /ENOSPC/);
   const gone = c.kill(1);
   await c.settled();
