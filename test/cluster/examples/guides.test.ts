@@ -5,7 +5,7 @@ import { guides } from '../../../scripts/docs/examples.ts';
 import type { Lab } from '../support.ts';
 import { countOnConsole } from '../support-guest.ts';
 import { followPages, type Situations } from './follow-pages.ts';
-import { addInstance, addNetwork, prepare, require_login, skip, standInForDebian } from './reader.ts';
+import { addInstance, addTarget, prepare, require_login, skip, standInForDebian } from './reader.ts';
 
 const addPools = (lab: Lab, ...names: readonly string[]) =>
   prepare(lab, ...names.map((name) => `storage pool add ${name} --dir ${poolsDir(lab.dir)}/${name}`));
@@ -23,10 +23,19 @@ const situations: Situations = {
       `backup target add backups ${lab.dir}/backups --node n1`,
       'backup schedule add nightly --target backups --at 02:30 --all',
     ),
+  'backups.md': (lab) =>
+    prepare(
+      lab,
+      addInstance('web1', '-t file -n n1 --no-start'),
+      ...['logs', 'cache'].map((name) => `instance modify --disk add:size=1g,name=${name} web1`),
+      addTarget(lab, 'vault'),
+      'backup create web1',
+      'instance modify --disk add:size=1g,name=spare web1',
+    ),
   'disk-parameters.md': (lab) => prepare(lab, addInstance('db1', '-t mirror')),
   'security-groups.md': (lab) => prepare(lab, addInstance('db1', '-t sharedfile')),
   async 'projects.md'(lab) {
-    await prepare(lab, require_login, ...addNetwork('blog-net'), 'project add blog --networks blog-net');
+    await prepare(lab, require_login);
     await addPools(lab, 'fast', 'bulk');
   },
   // The page adds this pool as a volume group, which a lab lacks.

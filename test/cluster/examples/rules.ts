@@ -22,11 +22,11 @@ const exclusions: readonly (readonly [reason: string, pattern: RegExp])[] = [
   ],
   [
     'it uses programs, files or devices of this machine',
-    /: skein (host|lab|cluster (command|copyfile)|node (fence-test|power|health)) |[ =@]\/(etc|usr|dev|root|var)\/|:exclusive/,
+    /: skein (host|lab|cluster (command|copyfile)|node (fence-test|power|health)) |[ =@]\/(etc|usr|dev|root|var)\/|:exclusive| device pool | --device(-pools)? /,
   ],
   [
     'it needs programs or files that a test of its own provides',
-    /tpm|uefi|--guest | (browse|extract) |\.ova\b/,
+    /tpm|uefi|enroll-certificates|--guest | (browse|extract) |\.ova\b/,
   ],
   [
     'it takes long or needs a rare failure, and has a test of its own',
