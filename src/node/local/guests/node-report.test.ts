@@ -16,6 +16,7 @@ const healthy = () => ({
   markers: ['default-shared-dir'],
   networks: [],
   nics: [],
+  inspection: undefined,
 });
 
 /** Starts the report and the start checks of n2, which may have to take a guest of n1. */
@@ -82,6 +83,7 @@ async function startNode(t: TestContext, template = 'sharedfile') {
     isShuttingDown: () => false,
     probes: probes.report,
     hostChanged: probes.hostChanged,
+    inspection: () => host.inspection,
     copies: () => [],
     mirrorProgress: () => [],
   });
@@ -96,6 +98,7 @@ async function startNode(t: TestContext, template = 'sharedfile') {
       live.storage_problems ??
       live.network_problems ??
       live.broken_nics ??
+      live.inspection ??
       live.shared_pools?.[template]?.problem;
     const outcome = startChecksAge(live) === null ? 'unknown' : 'starts';
     const is_prevented = obstacleFinder(state, unmet)(guest)?.['u-n2']?.prevents_start;
@@ -109,12 +112,23 @@ async function startNode(t: TestContext, template = 'sharedfile') {
   return { host, heartbeat, heartbeats };
 }
 
+const inspected = (setup, storage) => ({
+  inspection: { setup: { hypervisors: {}, ...setup }, storage: { missing_disks: [], ...storage } },
+});
+
 for (const [name, fault, template] of [
   ['a share that hangs while its space is read', { space: hang }],
   ['a share without its marker', { markers: [] }],
   ['a Ceph pool that fails', { space: 'Ceph did not answer' }, 'rbd'],
   ['a packet filter that fails', { networks: ['"nft" was not found'] }],
   ['a NIC that cannot be restored', { nics: [{ instance: 'other', nic: 0, reason: 'no bridge' }] }],
+  ['a bridge that the inspection misses', inspected({ lacks: { links: ['br1'] } }, {})],
+  ['a hypervisor that fails the inspection', inspected({ hypervisors: { fake: { available: false } } }, {})],
+  ['a disk that the inspection misses', inspected({}, { missing_disks: [{ disk: 'd-vm' }] })],
+  [
+    'storage that fails the inspection',
+    inspected({}, { storage: { [share]: { problem: { kind: 'fails' } } } }),
+  ],
 ])
   test(`the start checks are repeated for ${name}, and again after the repair`, async (t) => {
     const { host, heartbeats } = await startNode(t, template);

@@ -74,18 +74,25 @@ export interface NodeReporter {
 }
 
 /**
- * Returns a text that changes with the faults that were found outside the probes. It omits numbers, because
- * a duration in a message grows while its fault stays the same.
+ * Returns a text that changes with the faults that were found outside the probes. It omits the numbers in
+ * messages, because a duration grows while its fault stays the same.
  */
-function faultsIn(report: Partial<LiveNode>): string {
+function faultsIn(report: Partial<LiveNode>, { setup, storage }: Inspection = {}): string {
   const { ailing, storage_problems, shared_pools = {}, network_problems, broken_nics = [] } = report;
-  return JSON.stringify([
+  const messages = JSON.stringify([
     ailing,
     storage_problems,
     Object.values(shared_pools).flatMap(({ problem }) => problem ?? []),
     network_problems,
     [...new Set(broken_nics.map(({ reason }) => reason))],
-  ]).replace(/\d+/g, '');
+  ]);
+  return JSON.stringify([
+    messages.replace(/\d+/g, ''),
+    setup?.lacks?.links ?? [],
+    Object.entries(setup?.hypervisors ?? {}).flatMap(([name, { available }]) => (available ? [] : name)),
+    Object.entries(storage?.storage ?? {}).flatMap(([place, { problem }]) => (problem ? place : [])),
+    storage?.missing_disks.map(({ disk }) => disk) ?? [],
+  ]);
 }
 
 export function startNodeReport(deps: NodeReportDeps): NodeReporter {
@@ -195,12 +202,12 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         void keepSwitch();
       }
       if (broken_nics.length > 0) void keepSwitch(true);
+      const inspection = deps.inspection?.();
       // A report must not combine a new fault with start checks that passed before it was found.
-      const faults = faultsIn(found);
+      const faults = faultsIn(found, inspection);
       if (faults !== reported_faults) deps.hostChanged();
       reported_faults = faults;
       const probes = deps.probes();
-      const inspection = deps.inspection?.();
       const copies = deps.copies();
       const shared_storage = shared.report(found.guests);
       return {
