@@ -83,6 +83,16 @@ await inNamespaces(import.meta.url, ['bridge', 'tc'], () => {
     assert.ok(!(await links()).some((link) => link.ifname === tap));
   });
 
+  test('an instance with the longest permitted name gets its tap', async () => {
+    const name = 'a'.repeat(253);
+    await ip('link', 'add', 'br-long', 'type', 'bridge');
+    const on_own_bridge = { ...nic, link: 'br-long' };
+    assert.deepEqual(await driver.up(name, on_own_bridge, []), { ifname: tap });
+    assert.match((await links()).find((one) => one.ifname === tap)?.ifalias ?? '', /^skein a+ nic 0$/);
+    await driver.down(name, on_own_bridge);
+    await ip('link', 'delete', 'br-long');
+  });
+
   test('a tap is up on its bridge with the bridge’s MTU and no address, and up is idempotent', async () => {
     await ip('link', 'add', 'br-test', 'mtu', '1400', 'type', 'bridge');
     assert.equal((await driver.capabilities()).available, true);

@@ -75,9 +75,12 @@ export function vlansOf({ vlan = '' }: NicLink): Vlans {
   return vlans;
 }
 
+/** The kernel allows an alias 255 bytes, and the other words of an alias need some of them. */
+const max_name_in_alias = 200;
+
 /** Returns the interface alias of a NIC's tap. The aliases of the NIC's other devices begin with it. */
 export const nicLabel = (instance_name: string, { index }: NicSpec): string =>
-  `skein ${instance_name} nic ${index}`;
+  `skein ${instance_name.slice(0, max_name_in_alias)} nic ${index}`;
 
 export async function makeTap(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }> {
   const tap = tapName(nic.uuid);

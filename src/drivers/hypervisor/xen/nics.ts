@@ -6,7 +6,7 @@
 import { emulatesNics } from '../../../config/hypervisors/xen.ts';
 import { interfaceExists } from '../../network/host-commands.ts';
 import { noLinkLocal } from '../../network/ipv6.ts';
-import { tapName } from '../../network/tap.ts';
+import { nicLabel, tapName } from '../../network/tap.ts';
 import type { NetworkDriver, NicSpec } from '../../network/types.ts';
 import type { GuestSpec } from '../types.ts';
 import { runTool } from './xl.ts';
@@ -56,7 +56,7 @@ export async function connectNic(
         'address',
         'fe:ff:ff:ff:ff:ff',
         'alias',
-        `skein ${guest.name} nic ${nic.index}`,
+        nicLabel(guest.name, nic),
         // A guest on a switch must not reach the host through a link-local address.
         ...(nic.mode === 'routed' ? [] : noLinkLocal()),
       ]);
