@@ -119,11 +119,13 @@ export const ip =
     runTool(['ip', '-n', lab.node(node).namespace!, ...line.split(' ')]);
 
 /** Writes a certificate with its key to `api.pem`. It expires in five days. */
-export const writeCertificate: Step = ({ dir }) => {
-  const file = join(dir, 'api.pem');
-  const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 5 -subj /CN=lab';
-  return runTool(['openssl', ...request.split(' '), '-keyout', file, '-out', file]);
-};
+export const writeCertificate =
+  (days: number): Step =>
+  ({ dir }) => {
+    const file = join(dir, 'api.pem');
+    const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days ${days} -subj /CN=lab`;
+    return runTool(['openssl', ...request.split(' '), '-keyout', file, '-out', file]);
+  };
 
 /** The directory of an OS definition, which all labs of this process share. */
 export const definition =

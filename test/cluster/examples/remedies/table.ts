@@ -127,9 +127,10 @@ const of_nodes = {
   'clock-wrong': untested('The hosts of a lab share one clock. The simulator corrects a wrong one.'),
   'certificate-expiring': [
     {
-      when: 'the certificate expires in five days',
-      cause: [writeCertificate, 'cluster renew-crypto -f --rapi-certificate api.pem'],
-      verify: /certificate expires in 4 days/,
+      when: 'the administrator’s own certificate expires in five days',
+      cause: [writeCertificate(5), 'cluster renew-crypto -f --rapi-certificate api.pem'],
+      verify: /certificate expires in 4 days.*--rapi-certificate FILE/,
+      action: [writeCertificate(90), 'cluster renew-crypto -f --rapi-certificate api.pem'],
     },
   ],
   'migration-too-slow': [

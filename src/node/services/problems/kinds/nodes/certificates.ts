@@ -34,6 +34,18 @@ export function certificateFault(
   return certificate.state === 'former' ? ['warning', `${what} is not signed by the current CA`] : null;
 }
 
+function remedyFor({ cluster }: Facts, certificate: CertificateReport): Pick<Finding, 'next' | 'command'> {
+  if ('path' in certificate)
+    return { next: 'Replace the file. The agent reads it again within a minute.', command: null };
+  // A new CA would replace the administrator's certificate, and clients would not trust it.
+  if (cluster.rapi_pem !== undefined)
+    return {
+      next: 'Get a new certificate from your CA, and install it with "skein cluster renew-crypto --rapi-certificate FILE".',
+      command: null,
+    };
+  return { next: 'Renew the certificate.', command: 'skein cluster renew-crypto --new-rapi-certificate' };
+}
+
 function ofNodes(facts: Facts): readonly Finding[] {
   return inspected(facts, 'setup').flatMap(
     ({ node, report, found: { certificate }, checked_s }): Finding[] => {
@@ -42,7 +54,6 @@ function ofNodes(facts: Facts): readonly Finding[] {
       const fault = certificate && certificateFault(certificate, report.wall_s ?? facts.wall_s);
       if (!fault) return [];
       const [severity, what] = fault;
-      const is_file = 'path' in certificate;
       return [
         {
           kind: 'certificate-expiring',
@@ -50,10 +61,7 @@ function ofNodes(facts: Facts): readonly Finding[] {
           subject: nodeSubject(node),
           text: `On node ${node.name}, ${what}.`,
           verify: [{ what }],
-          next: is_file
-            ? 'Replace the file. The agent reads it again within a minute.'
-            : 'Renew the certificate.',
-          command: is_file ? null : 'skein cluster renew-crypto --new-rapi-certificate',
+          ...remedyFor(facts, certificate),
           checked_s,
         },
       ];
