@@ -291,3 +291,25 @@ test('a script inherits the proxy of the agent', async (t) => {
   await rig.driver.create(rig.run({}), (line) => lines.push(line), idle);
   assert.deepEqual(lines, ['http://proxy.test:3128']);
 });
+
+test('an installation whose log cannot be opened fails, and does not hang', {
+  timeout: 20_000,
+}, async (t) => {
+  const rig = await setUp(t, 'echo installing');
+  await assert.rejects(
+    rig.driver.create(rig.run({ log_file: rig.top }), quiet, idle),
+    /cannot write the log: EISDIR/,
+  );
+});
+
+test('an instance with the longest permitted name gets a log file', { timeout: 20_000 }, async (t) => {
+  const rig = await setUp(t, 'exit 3');
+  const guest = { ...rig.run().guest, name: 'a'.repeat(253) };
+  await assert.rejects(
+    rig.driver.create(rig.run({ guest, log_file: '' }), quiet, idle),
+    (error: DriverError) => {
+      assert.ok(existsSync(error.hint.replace('the full log is in ', '')), error.message);
+      return true;
+    },
+  );
+});

@@ -6,7 +6,8 @@
  */
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
+import { finished } from 'node:stream/promises';
 import { tapName } from '../network/tap.ts';
 import { siteVariables } from '../outbound/site-settings.ts';
 import { containedArgv } from '../process/contained-argv.ts';
@@ -88,17 +89,19 @@ function redactor(values: readonly string[]): (line: string) => string {
   return (line) => parts.reduce((text, part) => text.replaceAll(part, '<redacted>'), line);
 }
 
+/** A file's name may have 255 bytes, and the name of an instance alone may take 253 of them. */
+const withShortName = (path: string): string =>
+  join(dirname(path), basename(path).replace(/^(.{251}).+\.log$/, '$1.log'));
+
 class Log {
   readonly #stream: WriteStream;
   readonly tail: string[] = [];
   #written_bytes = 0;
-  #error: Error | null = null;
 
   constructor(path: string) {
     this.#stream = createWriteStream(path, { flags: 'a', mode: 0o600 });
-    this.#stream.on('error', (error) => {
-      this.#error = error;
-    });
+    // `end` reports the error, which would otherwise end the agent.
+    this.#stream.on('error', () => undefined);
   }
 
   add(line: string): void {
@@ -111,11 +114,9 @@ class Log {
 
   /** Rejects when the log could not be written. */
   async end(): Promise<void> {
-    await new Promise<void>((resolve) => {
-      this.#stream.once('close', () => resolve());
-      this.#stream.end();
+    await finished(this.#stream.end()).catch((error: Error) => {
+      throw new DriverError('failed', `cannot write the log: ${error.message}`);
     });
-    if (this.#error !== null) throw new DriverError('failed', `cannot write the log: ${this.#error.message}`);
   }
 }
 
@@ -183,10 +184,9 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
         'unsupported',
         `OS "${name}" is untrusted (it has create_untrusted), so it can only be installed by a helper VM`,
       );
-    const log_file =
-      run.log_file === ''
-        ? join(options.log_dir, `${script.name}-${name}-${run.guest.name}.log`)
-        : run.log_file;
+    const log_file = withShortName(
+      run.log_file || join(options.log_dir, `${script.name}-${name}-${run.guest.name}.log`),
+    );
     await mkdir(dirname(log_file), { recursive: true, mode: 0o700 });
     const log = new Log(log_file);
     try {
