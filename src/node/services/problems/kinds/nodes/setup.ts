@@ -74,9 +74,9 @@ function* lacking({ cluster }: Facts, host: Inspected<'setup'>): Iterable<Found<
     yield {
       ...common,
       kind: 'link-missing',
-      text: `Node ${name} lacks a bridge or switch that instances need.`,
+      text: `Node ${name} lacks a bridge, a switch or something else that NICs need.`,
       ...saying(...links),
-      next: 'Create it on that host, or change the link of the NICs.',
+      next: 'Provide what is missing on that host, or change the link of the NICs.',
       same_as: probed(host, ({ id }) => id.startsWith('link/') || id === 'switch'),
     };
   for (const { is_primary, text, fix, reason = releasedInfo(text).reason } of found.address_problems ?? [])
