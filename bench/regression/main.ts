@@ -1,6 +1,8 @@
 /**
  * `npm run bench:regression`: flags the headline figures that have become worse since the previous release.
  */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,8 +12,8 @@ import { packageRoot } from '../../cli/lab/host.ts';
 import { whyNoRelease } from '../../test/cluster/support-old-keeper.ts';
 import { buildRelease, latest_release } from '../../test/cluster/support-upgrade.ts';
 import { alternate, type Runner } from './alternate.ts';
-import { type Benchmark, benchmarks, loadFigure, measureHeadline } from './benchmarks.ts';
-import { comparisonTable, flagged_percent, type Version } from './compare.ts';
+import { type Benchmark, benchmarks } from './benchmarks.ts';
+import { comparisonTable, flagged_percent, type Sample, type Version } from './compare.ts';
 
 /** The time for measuring. The rest of the ten-minute budget lets the last round end and remove its lab. */
 const measuring_ms = 555_000;
@@ -25,6 +27,22 @@ Flags each headline figure that is ${flagged_percent} % worse than in the previo
 
 const say = (line: string): void => void process.stderr.write(`${line}\n`);
 
+async function measureInChild(
+  root: string,
+  { name }: Benchmark,
+  stop: AbortSignal,
+): Promise<readonly Sample[]> {
+  const child = fork(join(import.meta.dirname, 'measure.ts'), [root, name], { serialization: 'advanced' });
+  let result: readonly Sample[] | string = 'its process has ended without a result';
+  child.once('message', (message: typeof result) => {
+    result = message;
+  });
+  stop.addEventListener('abort', () => child.connected && child.send((stop.reason as Error).message));
+  await once(child, 'close');
+  if (typeof result === 'string') throw new Error(result);
+  return result;
+}
+
 function createRunner(roots: Readonly<Record<Version, string>>): Runner {
   const stop = new AbortController();
   const remainingMs = (): number => (stop.signal.aborted ? 0 : measuring_ms - 1000 * process.uptime());
@@ -36,7 +54,7 @@ function createRunner(roots: Readonly<Record<Version, string>>): Runner {
       say(`${process.uptime().toFixed(0)} s: ${benchmark.name} of the ${version}`);
       try {
         stop.signal.throwIfAborted();
-        return await measureHeadline(await loadFigure(roots[version], benchmark), benchmark, stop.signal);
+        return await measureInChild(roots[version], benchmark, stop.signal);
       } catch (error) {
         say(`${benchmark.name} of the ${version} failed: ${(error as Error).message}`);
         return [];
