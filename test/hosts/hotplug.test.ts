@@ -145,7 +145,8 @@ describe('hotplug', { timeout: 900_000 }, () => {
     await migrate();
     await sees(`echo 3 >/proc/sys/vm/drop_caches; head -c 5 ${third}`, 'third');
     await run('modify --disk add:size=16m');
-    await sees(ids, '0 1 2');
+    // With the free ID 1, the new disk would rename the one after it at the next boot.
+    await sees(ids, '0 2 3');
     await run('remove -f --shutdown-timeout 0');
   });
 });

@@ -8,7 +8,16 @@ import { after, before, describe, test } from 'node:test';
 import { secure_boot, variableTemplate } from '../../src/drivers/hypervisor/kvm/firmware/ovmf.ts';
 import { afterWrites } from '../../src/drivers/hypervisor/kvm/firmware/variable-store.ts';
 import { findProgram } from '../../src/drivers/process/program-path.ts';
-import { allMembers, cli, cliOk, type Lab, rowOf, suiteLab, waitUntil } from '../cluster/support.ts';
+import {
+  allMembers,
+  cli,
+  cliOk,
+  type Lab,
+  leaderOf,
+  rowOf,
+  suiteLab,
+  waitUntil,
+} from '../cluster/support.ts';
 import { consoleLog } from '../cluster/support-guest.ts';
 import { installCheckout, raiseLevel, restartAgent, withReleasedLab } from '../cluster/support-upgrade.ts';
 import { debianMirror } from './support/debian-suite.ts';
@@ -226,6 +235,8 @@ test('guests keep their certificates among nodes of 0.3.0 and through the upgrad
   const { run, stop, enroll, missing, storePath, add, boot } = guestsOf(() => lab, 'n1');
   installCheckout(installation);
   await restartAgent(lab, 'n1');
+  // The hosts share one installation, so an older leader would load the new release's placement thread.
+  if ((await leaderOf(lab)) !== 'n1') await run('raft', 'transfer', 'n1');
   await add('old', '-t', 'sharedfile', '-n', 'n2');
   assert.equal(await boot('old'), '2011');
   assert.match(await run('instance', 'info', 'old'), /node n2 runs a release that cannot report/);
