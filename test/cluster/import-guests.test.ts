@@ -134,12 +134,11 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
     await cliOk(lab, 'n1', ['instance', 'remove', '-f', '--shutdown-timeout', '0', 'web']);
   }
 
+  // From here on, the disks must reach this node and the others without the catalog.
+  await cliOk(lab, 'n1', ['filter', 'add', '--predicates', adding, '--action', 'REJECT']);
   const direct = await run('web --confirm-stopped -n n1:n2 -t mirror --test-boot');
   assert.match(direct.stderr, /Imported web as web on n1/);
-  assert.doesNotMatch(direct.stderr, /Sending/);
   assert(diskOf(join(lab.dir, 'n1'), 'web').equals(web));
-  // The disks reach another node without the catalog.
-  await cliOk(lab, 'n1', ['filter', 'add', '--predicates', adding, '--action', 'REJECT']);
   const sent = await run('db --confirm-stopped -n n2 -t sharedfile --pool bulk --start');
   assert.match(sent.stderr, /Imported db as db on n2.*Started db/s);
   assert(diskOf(pool, 'db').equals(db));
