@@ -298,3 +298,29 @@ test('a host forgets the refused start of an instance that was removed', async (
   for (const uuid of ['a', 'b']) await assert.rejects(start(uuid));
   assert.equal(devices.wasRefused(instance('a')), false);
 });
+
+test('a host that loses its lease during a check neither binds nor releases a device', async (t) => {
+  for (const [during, act] of [
+    ['whyNeeded', 'bind'],
+    ['isBusy', 'release'],
+  ]) {
+    let is_current = true;
+    const { state, driver, acts, tend } = host(t, { isCurrent: () => is_current });
+    if (act === 'release') {
+      await tend();
+      accept(state, { type: 'device-pool-set', time: 2, name: 'l4', add: [], remove: ['gpu-0'] });
+    }
+    // The first device is examined twice before the check that precedes its binding.
+    let calls_left = act === 'bind' ? 3 : 1;
+    const ask = driver[during];
+    driver[during] = (device) => {
+      if (device.address === first && --calls_left === 0) is_current = false;
+      return ask(device);
+    };
+    await tend();
+    assert.deepEqual([is_current, acts.includes(`${act} ${first}`)], [false, false], act);
+    is_current = true;
+    await tend();
+    assert.ok(acts.includes(`${act} ${first}`), act);
+  }
+});

@@ -267,14 +267,18 @@ export class HostDevices {
     return passed;
   }
 
-  /** Binds and resets a free device. If that is not possible, the device gets a `problem`. */
-  async #makeReady(one: Examined): Promise<void> {
+  /**
+   * Binds and resets a free device. If that is not possible, the device gets a `problem`.
+   * @returns False if `mayBind` has refused, so that nothing is known about the device.
+   */
+  async #makeReady(one: Examined, mayBind = (): boolean => true): Promise<boolean> {
     const { driver, env } = this.#deps;
     const { member } = one;
     const device = one.device!;
     // The host may have begun to use the device while others were bound and reset.
     if (!device.is_bound) one.problem = await this.#whyUnfit(device);
-    if (one.problem !== null) return;
+    if (!device.is_bound && !mayBind()) return false;
+    if (one.problem !== null) return true;
     let step = 'it could not be taken from the host';
     try {
       this.#bound.set(member.uuid, member);
@@ -287,6 +291,7 @@ export class HostDevices {
       env.log('warn', 'withdrawing a device', { address: member.address, reason: one.problem });
       this.#withdrawing.set(member.uuid, one.problem);
     }
+    return true;
   }
 
   /** Resolves with why a guest has lost its device, or with null. */
@@ -305,14 +310,13 @@ export class HostDevices {
   }
 
   async #tendMember(one: Examined, report: Record<string, string | null>): Promise<void> {
-    const { member, holder, device } = one;
+    const { member, holder } = one;
     if (one.problem === null && holder) {
       this.#bound.set(member.uuid, member);
       one.problem = await this.#tendHeld(one).catch((error: Error) => error.message.slice(0, 300));
     } else if (this.#isFree(one)) {
       // An outdated configuration must not take a device from the host.
-      if (!device!.is_bound && !this.#deps.isCurrent()) return;
-      await this.#makeReady(one);
+      if (!(await this.#makeReady(one, this.#deps.isCurrent))) return;
     }
     report[member.uuid] = one.problem;
   }
@@ -354,7 +358,7 @@ export class HostDevices {
   }
 
   async #giveBack(): Promise<void> {
-    const { driver } = this.#deps;
+    const { driver, isCurrent } = this.#deps;
     const members = this.#members();
     const former = [...this.#bound.values()].filter(({ uuid }) => !members.some((one) => one.uuid === uuid));
     if (former.length === 0) return;
@@ -366,6 +370,7 @@ export class HostDevices {
       const is_held = this.#starting.has(uuid) || holders.some(({ passed }) => passed.member === uuid);
       // Unbinding a device would block until its guest ends.
       if (is_held || (typeof device !== 'string' && (await driver.isBusy(device)))) continue;
+      if (!isCurrent()) return;
       this.#bound.delete(uuid);
       this.#clean.delete(uuid);
       if (typeof device !== 'string') await driver.release(device);
