@@ -123,8 +123,9 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     onChange: noteStorage,
     onShare: shared.note,
   });
-  const markStalled = createStallWatch(env.now_ms, (disk) => deps.pacer?.pauseMs(disk) ?? 0);
-  const addTimeLeft = createTimeLeft(env.now_ms, (disk) => deps.pacer?.dataLeft(disk));
+  const pauseMs = (disk: string): number => deps.pacer?.pauseMs(disk) ?? 0;
+  const markStalled = createStallWatch(env.now_ms, pauseMs);
+  const addTimeLeft = createTimeLeft(env.now_ms, (disk) => deps.pacer?.dataLeft(disk), pauseMs);
   const writePaths = watchWritePaths(deps);
   let pool_problem: string | undefined;
   async function diskSpace(): Promise<Space> {

@@ -81,3 +81,22 @@ test('the time left leaves out holes, and is not given without progress', () => 
   now_s = 10;
   assert.deepEqual(texts(), ['6000 MiB left, about 10 min', '6000 MiB left, about 50 s', '1 MiB left']);
 });
+
+test('the time left is not estimated from the pause between two bursts', () => {
+  for (const pause_s of [4, 100]) {
+    let now_s = 0;
+    const estimate = createTimeLeft(
+      () => now_s * 1000,
+      () => undefined,
+      () => 2000 * pause_s,
+    );
+    const ratios = [];
+    for (; now_s < 5 * pause_s; now_s += 1) {
+      // The first observation sees the last MiB of a burst.
+      const left_mib = now_s === 0 ? 201 : 200 - 16 * Math.floor(now_s / pause_s);
+      const [{ left_s }] = estimate([{ disk: 'slow', left_bytes: left_mib * mib }]);
+      if (left_s !== undefined) ratios.push(left_s / ((left_mib / 16) * pause_s));
+    }
+    assert.ok(ratios.length > 0 && ratios.every((ratio) => ratio > 0.5 && ratio < 2), String(ratios));
+  }
+});
