@@ -67,3 +67,16 @@ test('a backup is there once it is complete, and the former one until then, whoe
   assert.deepEqual(await readdir(dir), []);
   assert.throws(() => driver.imageOf('../etc', uuid, true), /expected an instance name/);
 });
+
+test('an instance with the longest permitted name is exported, and survives a crash during its replacement', async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), 'backup-'));
+  t.after(() => rm(dir, { recursive: true }));
+  const [driver, name] = [createExportDriver(dir), 'a'.repeat(253)];
+  for (const description of ['{"n":1}', '{"n":2}']) {
+    await driver.begin(name);
+    await driver.complete(name, description);
+  }
+  await rename(join(dir, name), join(dir, `.-${name}`));
+  await driver.begin('b'.repeat(253));
+  assert.deepEqual([await driver.list(), await driver.describe(name)], [[name], '{"n":2}']);
+});

@@ -86,7 +86,9 @@ export function createExportDriver(dir: string): BackupDriver {
         'invalid',
         `invalid backup name ${JSON.stringify(name)}: expected an instance name`,
       );
-    return { path: join(dir, name), fresh: join(dir, `.${name}.new`), former: join(dir, `.${name}.old`) };
+    // A file's name may have 255 bytes, and the name of an instance may take 253 of them.
+    const [fresh, former] = name.length > 250 ? [`.+${name}`, `.-${name}`] : [`.${name}.new`, `.${name}.old`];
+    return { path: join(dir, name), fresh: join(dir, fresh), former: join(dir, former) };
   }
 
   /**
@@ -148,7 +150,7 @@ export function createExportDriver(dir: string): BackupDriver {
       if (changed_ms === null) return [];
       if (listed?.changed_ms === changed_ms) return listed.names;
       const entries = await readdir(dir);
-      const all = new Set(entries.map((entry) => /^\.(.+)\.old$/.exec(entry)?.[1] ?? entry));
+      const all = new Set(entries.map((entry) => entry.replace(/^\.-(.+)$|^\.(.+)\.old$/, '$1$2')));
       const names = [...all].filter((name) => name_rule.test(name));
       const found: string[] = [];
       for (const name of names) {
