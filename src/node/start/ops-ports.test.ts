@@ -86,6 +86,24 @@ test('a call fails with node-lost if there is evidence of the loss, or the node 
   assert.equal(rig.env.timers, 0);
 });
 
+test('a call that begins just after a reboot waits until the new boot is recorded, but not for ever', async () => {
+  const rig = createRig(async () => 'made');
+  const rebooted = { kind: 'boot', text: 'node1 has rebooted' } as Evidence;
+  rig.evidence = rebooted;
+  const made = rig.call();
+  await rig.env.advance(1_000);
+  assert.equal(rig.calls.length, 0);
+  rig.evidence = null;
+  await rig.env.advance(200);
+  assert.equal(await made, 'made');
+
+  rig.evidence = rebooted;
+  const lost = assert.rejects(rig.call(), { code: 'node-lost' });
+  await rig.env.advance(5_200);
+  await lost;
+  assert.deepEqual([rig.calls.length, rig.env.timers], [1, 0]);
+});
+
 test('an abort ends the wait at once, also between two attempts', async () => {
   const rig = createRig(frozen);
   const canceled = assert.rejects(rig.call(), { code: 'canceled' });

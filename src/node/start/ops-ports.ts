@@ -64,6 +64,9 @@ const default_attempt_minutes = 2;
 const retry_codes = new Set(['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed']);
 /** How often a waiting call checks whether there is evidence (proof) that its node is lost. */
 const evidence_every_ms = 1_000;
+/** The leader records a node's new boot in the Raft log soon after its first heartbeat. */
+const boot_record_timeout_ms = 5_000;
+const boot_record_every_ms = 100;
 
 /** A host with several directories that hang needs half a minute for each. */
 const verify_timeout_ms = 300_000;
@@ -116,6 +119,16 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
   }
 
   /**
+   * Until a new boot is recorded, it is evidence that the node is lost. That must not fail a call that
+   * begins after the reboot, and would succeed a moment later.
+   */
+  async function awaitBootRecord(node_uuid: string, signal: AbortSignal): Promise<void> {
+    const until_ms = env.now_ms() + boot_record_timeout_ms;
+    while (deps.evidence(node_uuid)?.kind === 'boot' && !signal.aborted && env.now_ms() < until_ms)
+      await sleep(env, boot_record_every_ms, signal);
+  }
+
+  /**
    * Repeats a call that got no answer, until the node is lost.
    *
    * @throws NodeCallError
@@ -127,6 +140,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     send: (member: number, options: { timeout_ms: number; signal: AbortSignal }) => Promise<T>,
   ): Promise<T> {
     const minutes = verb === 'ping' ? undefined : verbTraits(verb).attempt_minutes;
+    if (deps.evidence(node_uuid)?.kind === 'boot') await awaitBootRecord(node_uuid, signal);
     for (let attempt = 0; ; attempt += 1) {
       if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
       const node = state.get('nodes', node_uuid);

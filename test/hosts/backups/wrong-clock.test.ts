@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { labPowerOff } from '../../../cli/lab/faults.ts';
-import { cli, rowOf, waitUntil, withLab } from '../../cluster/support.ts';
+import { cli, waitUntil, withLab } from '../../cluster/support.ts';
 import { skein } from '../projects/world.ts';
 import { powerOnWithClock } from '../support/shifted-clock.ts';
 
@@ -33,8 +33,6 @@ test('the latest backup is listed last and is kept, even if the clock was ahead 
     await labPowerOff(lab, 'n1');
     await powerOnWithClock(lab, 'n1', offset_days);
     await waitUntil(async () => (await lab.node('n1').call('status', {})).lease_valid, 'the lease');
-    // A job that begins before the new boot is recorded takes the reboot for the loss of its node.
-    await waitUntil(async () => (await rowOf(lab, 'n1', 'node', 'n1')).boot === at + 2, 'the new boot');
     await skein(lab, 'backup schedule run nightly');
     await skein(lab, `snapshot create web s${at}`);
     const expected = offsets.slice(0, at + 1).slice(-2);
