@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
+import { createTestEnv } from '../../runtime/testing/env.ts';
 import { siteVariables } from '../outbound/site-settings.ts';
 import { guestSpec, nicSpec } from '../testing/guest-spec.ts';
 import { needsRoot } from '../testing/needs.ts';
@@ -312,4 +313,24 @@ test('an instance with the longest permitted name gets a log file', { timeout: 2
       return true;
     },
   );
+});
+
+test('an installation whose log hangs fails after a timeout', { timeout: 20_000 }, async (t) => {
+  const rig = await setUp(t, 'echo installing');
+  const log_file = join(rig.top, 'pipe');
+  execFileSync('mkfifo', [log_file]);
+  const env = createTestEnv();
+  const driver = createOsDriver({ paths: [rig.top], log_dir: rig.top, after: env.after });
+  const lines = [];
+  const failed = assert.rejects(
+    driver.create(rig.run({ log_file }), (line) => lines.push(line), idle),
+    /cannot write the log: it took more than 60 s/,
+  );
+  try {
+    await waitFor('the wait for the log', 15_000, () => lines.length > 0 && env.timers > 0);
+    await env.advance(60_000);
+    await failed;
+  } finally {
+    await readFile(log_file);
+  }
 });

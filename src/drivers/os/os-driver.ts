@@ -8,6 +8,9 @@ import { createWriteStream, type WriteStream } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { finished } from 'node:stream/promises';
+import type { Env } from '../../runtime/env.ts';
+import { realAfter } from '../../runtime/real-after.ts';
+import { within } from '../../runtime/within.ts';
 import { tapName } from '../network/tap.ts';
 import { siteVariables } from '../outbound/site-settings.ts';
 import { containedArgv } from '../process/contained-argv.ts';
@@ -27,6 +30,7 @@ export interface OsDriverOptions {
   readonly paths: readonly string[];
   /** The directory for the logs of runs that do not name a log file. */
   readonly log_dir: string;
+  readonly after?: Env['after'];
 }
 
 const max_log_bytes = 16 << 20;
@@ -113,14 +117,21 @@ class Log {
   }
 
   /** Rejects when the log could not be written. */
-  async end(): Promise<void> {
-    await finished(this.#stream.end()).catch((error: Error) => {
-      throw new DriverError('failed', `cannot write the log: ${error.message}`);
-    });
+  end(): Promise<void> {
+    return finished(this.#stream.end());
   }
 }
 
+const log_timeout_ms = 60_000;
+
 export function createOsDriver(options: OsDriverOptions): OsDriver {
+  /** A log directory that hangs must not hold the job and its locks. */
+  async function awaitLog(work: Promise<unknown>): Promise<void> {
+    await within(options.after ?? realAfter, work, log_timeout_ms, 'it').catch((error: Error) => {
+      throw new DriverError('failed', `cannot write the log: ${error.message}`);
+    });
+  }
+
   async function runScript(
     script: Script,
     run: OsRun,
@@ -187,7 +198,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
     const log_file = withShortName(
       run.log_file || join(options.log_dir, `${script.name}-${name}-${run.guest.name}.log`),
     );
-    await mkdir(dirname(log_file), { recursive: true, mode: 0o700 });
+    await awaitLog(mkdir(dirname(log_file), { recursive: true, mode: 0o700 }));
     const log = new Log(log_file);
     try {
       await runScript(script, run, definition, log, onLine, signal);
@@ -208,7 +219,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
         `the full log is in ${log_file}`,
       );
     } finally {
-      await log.end();
+      await awaitLog(log.end());
     }
   }
 
