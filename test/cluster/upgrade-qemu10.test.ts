@@ -72,7 +72,7 @@ test(
       return differs.test(said) && !/not been compared|whose release/.test(said);
     });
     for (const name of mirrored) {
-      assert.equal((await row(name)).mirror, 'in sync');
+      assert.equal((await row(name)).mirror, name === 'damaged' ? 'replicas differ' : 'in sync');
       assert.ok(isAlive(exportOf(name)));
     }
     assert.deepEqual(pids(), before);

@@ -105,6 +105,11 @@ test("a project's token starts and destroys stopped guests whose host is dead", 
     );
   declare(workspace, { instance: { ...instance, count: 4 } });
   for (const at of [0, 1, 2, 3]) await workspace.tofu('import', `skein_instance.it[${at}]`, `vm${at}`);
+  // A new mirror that is stopped gets its second replica a few seconds after its creation.
+  await waitUntil(
+    async () => (await skein(lab, 'instance list -o mirror')).match(/in sync/g)?.length === 2,
+    'both mirrors to be in sync',
+  );
   await labPowerOff(lab, 'n3');
   await waitUntil(async () => /lost|fenced/.test(await skein(lab, 'node list n3')), 'the loss of n3');
   declare(workspace, { instance: { ...instance, count: 2, running: true } });
