@@ -61,6 +61,7 @@ const answer_timeout_ms = 15_000;
 /** How long one request may search for a node that answers. No further node is tried after this time. */
 const search_timeout_ms = 45_000;
 const max_learned_nodes = 16;
+const wrong_name_advice = "connect with a name or address that the server's certificate lists";
 
 export class RemoteConnection {
   readonly settings: RemoteSettings;
@@ -117,7 +118,9 @@ export class RemoteConnection {
     const of_ca = this.settings.name
       ? 'skein remote fingerprint on a host; if the CA was replaced, remove the remote and add it again'
       : 'skein remote fingerprint --pem on a host, and name a file with its output in SKEIN_CA_FILE';
-    const next = /certificate/.test(reasons) ? of_ca : 'check the network, or run skein status on a host';
+    const next =
+      failures.find((one) => one.next === wrong_name_advice)?.next ??
+      (/certificate/.test(reasons) ? of_ca : 'check the network, or run skein status on a host');
     throw new ApiCallError(worst ?? 'unavailable', `no node of the cluster can answer (${reasons})`, next);
   }
 
@@ -159,7 +162,10 @@ export class RemoteConnection {
     } catch (error) {
       if (error instanceof ApiCallError) throw error;
       const reason = `${url.host}: ${slow.signal.reason ?? (error as Error).message}`;
-      throw is_connected ? connectionLost(reason) : new ApiCallError('unavailable', reason, '');
+      if (is_connected) throw connectionLost(reason);
+      const cause = (error as Error).cause as NodeJS.ErrnoException | undefined;
+      const is_wrong_name = cause?.code === 'ERR_TLS_CERT_ALTNAME_INVALID';
+      throw new ApiCallError('unavailable', reason, is_wrong_name ? wrong_name_advice : '');
     } finally {
       clearTimeout(timer);
     }

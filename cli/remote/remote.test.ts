@@ -16,6 +16,7 @@ import { runCli } from '../testing/fake-agent.ts';
 import { fingerprintOf } from './authority.ts';
 import { chooseRemote } from './choose.ts';
 import { createRemoteClient } from './client.ts';
+import { RemoteConnection } from './connection.ts';
 import { remoteSettings } from './settings.ts';
 
 const without_openssl = await needsPrograms('openssl');
@@ -49,7 +50,7 @@ async function start(t) {
   const add = `remote add prod ${nodes[0].address} --token-file -`;
   const logIn = async () =>
     assert.match((await run(`${add} --fingerprint ${fingerprintOf(own.cert)}`)).err, /^Logged in/);
-  return { env, nodes, run, add, logIn, foreign, file: join(dir, '.config/skein/remotes/prod.json') };
+  return { env, nodes, run, add, logIn, own, foreign, file: join(dir, '.config/skein/remotes/prod.json') };
 }
 
 test('nothing is sent until the fingerprint is confirmed, and only the user can read the credentials', {
@@ -151,4 +152,17 @@ test('the help has a topic for every command', async () => {
   const { out } = await runCli(null, ['--help']);
   assert.match(out, /^Guests:\n +launch .*\n +instance /m);
   assert.doesNotMatch(out, /^Commands:/m);
+});
+
+test('a name that the certificate lacks is not blamed on the CA', { skip: without_openssl }, async (t) => {
+  const { nodes, own, foreign } = await start(t);
+  const open = (ca, server_name) =>
+    new RemoteConnection({ endpoints: [nodes[0].address], token: 'secret', ca, server_name }).open(
+      'GET',
+      '/',
+    );
+  await assert.rejects(open(own.cert, 'other.test'), {
+    next: /name or address that the server's certificate/,
+  });
+  await assert.rejects(open(foreign.cert, 'host'), { next: /SKEIN_CA_FILE/ });
 });

@@ -110,7 +110,7 @@ export async function sendRequest(
       })
       .on('finish', () => onSent?.())
       .on('response', resolve)
-      .on('error', (error) => reject(new Error(reasonOf(error))))
+      .on('error', (error) => reject(new Error(reasonOf(error), { cause: error })))
       .end(body);
   });
 }

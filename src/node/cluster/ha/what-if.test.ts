@@ -39,7 +39,7 @@ test('instances are placed by priority, and each one that stays down has a reaso
     [
       'a: no node can take it: memory',
       'local: its disks (file) exist only on node1',
-      'manual: its repair policy, DRBD protocol or hypervisor does not allow automatic failover',
+      'manual: its repair policy (off, set by an autorepair tag or for the cluster) does not allow automatic failover',
     ],
   );
 });

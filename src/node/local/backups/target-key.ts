@@ -30,7 +30,7 @@ export async function checkKey(store: BackupStore, { name, encryption_key }: Tar
     );
   if (check.size_bytes <= max_manifest_bytes && (await store.readTexts('', [key_check_name]))[0]) return true;
   throw keyError(
-    `wrong encryption key for backup target ${name}: it does not decrypt the file ${stored_name}`,
+    `wrong encryption key for backup target ${name}: it does not decrypt the file ${stored_name}; if the key is right, that file is damaged, so delete it`,
   );
 }
 

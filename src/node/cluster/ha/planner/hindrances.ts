@@ -12,6 +12,7 @@ import {
   isProtected,
   nodesInSync,
   outlivesItsHost,
+  permitsFailover,
   permitsFixStorage,
   permitsMigration,
   tooFewHosts,
@@ -49,10 +50,11 @@ const mayFailOver: Condition = (subject) => {
   const tie = whyTied(instance);
   if (tie !== null) return { cause: 'tied-device', text: tie };
   if (isProtected(world.cluster, instance, disks, groupOf(subject), world.wall_s, owner)) return null;
-  return {
-    cause: 'policy',
-    text: 'its repair policy, DRBD protocol or hypervisor does not allow automatic failover',
-  };
+  const policy = autorepairPolicy(world.cluster, groupOf(subject), instance, world.wall_s, owner);
+  const what = permitsFailover(policy)
+    ? 'DRBD protocol or hypervisor'
+    : `repair policy (${policy}, set by an autorepair tag or for the cluster)`;
+  return { cause: 'policy', text: `its ${what} does not allow automatic failover` };
 };
 
 const supportsMigration: Condition = ({ world, instance }) =>
