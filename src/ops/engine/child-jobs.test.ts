@@ -3,9 +3,15 @@ import { test } from 'node:test';
 import { opcodes } from '../opcodes/registry.ts';
 import { createFakeWorld } from '../testing/fake-world.ts';
 import { ended, lead, settle } from '../testing/harness.ts';
+import { jobsText } from './child-jobs.ts';
 import { createJobEngine } from './engine.ts';
 
-test('a job has the reasons of the one that made it, whose rate limit does not shut it out', async () => {
+test('a message names a single child job by its ID, and several as a range', () => {
+  assert.equal(jobsText([107]), 'job 107');
+  assert.equal(jobsText([107, 108, 109]), 'jobs 107 to 109');
+});
+
+test("a child job inherits its parent's reasons, and is not blocked by the parent's rate limit", async () => {
   const world = createFakeWorld();
   world.addInstance('web');
   const ops = [{ OP_ID: 'OP_NODE_EVACUATE', node_name: 'n1', mode: 'all' }];
@@ -26,7 +32,7 @@ test('a job has the reasons of the one that made it, whose rate limit does not s
   ]);
 });
 
-test('a job goes on when the one that it made has ended, with no timer', async () => {
+test('a job continues as soon as its child job has ended, without a timer', async () => {
   const world = createFakeWorld();
   for (const name of ['web', 'db']) world.addInstance(name);
   const engine = createJobEngine({ ...world.ports(), after: () => () => undefined }, opcodes);

@@ -69,6 +69,11 @@ export async function submitChildren(
   return ctx.learn(`jobs-${name}`, () => ctx.state.get('requests', request_id)?.jobs ?? []);
 }
 
+/** Names the jobs of one submission in a message. Their IDs are consecutive. */
+export function jobsText(ids: readonly number[]): string {
+  return ids.length === 1 ? `job ${ids[0]}` : `jobs ${ids[0]} to ${ids.at(-1)}`;
+}
+
 /**
  * Returns the source (`gnt:opcode:…`) that names the parent opcode in a job's reason trail. Returns null if
  * the job was not submitted by another job.

@@ -9,7 +9,7 @@ import type { BackupSchedule } from '../../../config/backups/backup-schedule.ts'
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, OpInput } from '../../../config/model.ts';
 import { counted } from '../../../text/quantities.ts';
-import { hasEnded, problemOf, submitChildren } from '../../engine/child-jobs.ts';
+import { hasEnded, jobsText, problemOf, submitChildren } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpCanceled } from '../../engine/op-result.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
@@ -96,11 +96,7 @@ async function runJobs(
     owner,
   );
   const allEnded = (): boolean => ids.every((id) => hasEnded(ctx, id));
-  await ctx.until(
-    () => allEnded() || cancelWanted(ctx),
-    undefined,
-    `the backups in jobs ${ids[0]} to ${ids.at(-1)}`,
-  );
+  await ctx.until(() => allEnded() || cancelWanted(ctx), undefined, `the backups in ${jobsText(ids)}`);
   if (await ctx.learn(`canceled-${step}`, () => cancelWanted(ctx))) {
     const time = ctx.wall();
     await ctx.commit(

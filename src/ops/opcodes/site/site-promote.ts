@@ -11,7 +11,7 @@ import { isRemoved } from '../../../config/sites/life.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
 import { saysCannotRepair } from '../../../errors/released-messages.ts';
 import { counted } from '../../../text/quantities.ts';
-import { hasEnded } from '../../engine/child-jobs.ts';
+import { hasEnded, jobsText } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
 import { flag, name, optional, parser, wrongInput } from '../../params.ts';
@@ -193,7 +193,7 @@ export const sitePromote: Opcode<Given> = {
     });
     const children = await submitEach(ctx, 'promote', chosen, opFor, chosen.length);
     const isOver = (): boolean => cancelWanted(ctx) || children.every(({ job }) => hasEnded(ctx, job));
-    const what = `the promotions in jobs ${children[0]!.job} to ${children.at(-1)!.job} (see skein job why)`;
+    const what = `the promotions in ${jobsText(children.map(({ job }) => job))} (see skein job why)`;
     await ctx.until(isOver, receive_timeout_ms, what);
     await cancelOpen(ctx, 'end-receives', () => needlessReceives(ctx, chosen));
     await ctx.until(isOver, order_timeout_ms, what);
