@@ -180,6 +180,13 @@ test('a group of hosts may be named by its UUID', async () => {
   assert.deepEqual([status, out.match(/on n\d/g)], [0, ['on n2']]);
 });
 
+test('a command for a group that has none of the selected nodes says so', async () => {
+  serveRows(agent, { node: [{ name: 'n1', group: 'one' }], group: [{ name: 'two', uuid: 'u-two' }] });
+  const { err, status } = await run('gnt-cluster command -g two true');
+  assert.notEqual(status, 0);
+  assert.match(err, /none of the selected nodes is in group two/);
+});
+
 test('gnt-storage names a provider that no node has', async () => {
   const { status, err } = await run('gnt-storage info san');
   assert.equal(status, 1);

@@ -36,6 +36,8 @@ async function chosenNodes(session: Session, { node = [], nodeGroup }: Choice): 
   const rows = await session.query('node', node, false, ['name', 'offline', 'group']);
   const [group] = nodeGroup === undefined ? [] : await session.query('group', [nodeGroup], false, ['name']);
   const meant = rows.filter((row) => nodeGroup === undefined || row.group === group?.name);
+  if (meant.length === 0 && rows.length > 0)
+    throw usageError(`none of the selected nodes is in group ${nodeGroup}`, 'skein node list -o name,group');
   const offline = meant.filter((row) => row.offline === true).map(({ name }) => name);
   if (offline.length > 0) session.terminal.err(`Note: skipping offline node(s): ${offline.join(', ')}\n`);
   const names = meant.filter((row) => row.offline !== true).map(({ name }) => String(name));

@@ -97,6 +97,10 @@ test('pools on one file system share their space, also with reservations', async
     await create('a', 'file', [fast, other]),
     /needs 4000 MiB of disk in pool fast and pool other/,
   );
+  assert.match(
+    await create('a', 'file', [fast, other], { pnode: 'n2' }),
+    /needs 4000 MiB in storage pool fast and storage pool other together, has 3000 MiB free/,
+  );
   await create('later', 'file', [other], { forthcoming: true, pnode: 'n2' });
   assert.match(
     await create('a', 'file', [fast], { pnode: 'n2' }),

@@ -75,17 +75,20 @@ export function allClaims(state: StateView, choices: readonly Choice[]): readonl
   ];
 }
 
+const takesFrom = (pool: KnownPool, { space }: Pick<KnownPool, 'space'>): boolean =>
+  pool.space === space || pool.outer?.space === space;
+
 /** Returns how much of the claims takes from this space on the node. */
 export function claimedMib(
   known: ReadonlyMap<string, KnownPool>,
-  { space }: Pick<KnownPool, 'space'>,
+  limit: Pick<KnownPool, 'space'>,
   node: string,
   claims: readonly PoolClaim[],
 ): number {
   let sum = 0;
   for (const claim of claims) {
     const pool = known.get(claim.pool);
-    if (pool?.space !== space && pool?.outer?.space !== space) continue;
+    if (pool === undefined || !takesFrom(pool, limit)) continue;
     if (pool.is_shared || claim.node === node) sum += claim.size_mib;
   }
   return sum;
@@ -129,7 +132,8 @@ export function whyNoSpace(
     size_mib,
     node,
   }));
-  for (const pool of wanted.flatMap((one) => known.get(one.pool) ?? []).filter(isChecked)) {
+  const pools = [...new Set(wanted.flatMap((one) => known.get(one.pool) ?? []))];
+  for (const pool of pools.filter(isChecked)) {
     if (pool.unusable) return pool.unusable;
     for (const limit of limitsOf(pool)) {
       const need_mib = claimedMib(known, limit, node, wanted);
@@ -140,7 +144,9 @@ export function whyNoSpace(
         claimed_mib > 0
           ? `, of which ${Math.min(claimed_mib, free_mib)} MiB is reserved for other disks`
           : '';
-      const where = limit === pool.outer ? `the file system of ${pool.label}` : pool.label;
+      const labels = pools.filter((each) => takesFrom(each, limit)).map(({ label }) => label);
+      const named = labels.length > 1 ? `${labels.join(' and ')} together` : pool.label;
+      const where = limit === pool.outer ? `the file system of ${pool.label}` : named;
       return `needs ${need_mib} MiB in ${where}, has ${free_mib} MiB free${reserved}`;
     }
   }

@@ -152,7 +152,7 @@ export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
     await recordMachines(ctx, reporting);
     if (level > before && away.length > 0)
       await ctx.log(
-        `these nodes cannot rejoin until their version supports feature level ${level}: ${away.join(', ')}`,
+        `these nodes were skipped, and can rejoin only with a version that supports feature level ${level}: ${away.join(', ')}`,
       );
     if (given.level !== null && level <= before) await prepareDowngrade(ctx, { level, here, away });
     return level;

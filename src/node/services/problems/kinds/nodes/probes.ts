@@ -34,7 +34,9 @@ const kinds = {
   'path-failing': probed('has a network or storage path that does not work', 'ENODENET'),
   'host-changed': probed('differs from what the cluster expects of it', 'ENODESETUP'),
   'directory-nearly-full': probed('is running out of space', 'ENODESETUP', { runbook: 'disk-full' }),
-  'work-stalled': probed('has work that makes no progress', 'ENODEHEALTH'),
+  'work-stalled': probed('has work that makes no progress', 'ENODEHEALTH', {
+    meaning: 'A [health check](../guide/health-checks.md) has found work on a node that makes no progress.',
+  }),
   'writes-at-risk': probed('has disks whose writes may not be durable', 'ENODEHEALTH'),
   'data-directory-restored': probed('was started with an old copy of its data directory', 'ENODEHEALTH'),
   'service-failing': probed('has a service that has failed', 'ENODEHEALTH', { runbook: 'agent-fails' }),
