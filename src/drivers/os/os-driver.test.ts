@@ -5,7 +5,6 @@ import { chmod, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { createTestEnv } from '../../runtime/testing/env.ts';
 import { siteVariables } from '../outbound/site-settings.ts';
 import { guestSpec, nicSpec } from '../testing/guest-spec.ts';
 import { needsRoot } from '../testing/needs.ts';
@@ -319,18 +318,15 @@ test('an installation whose log hangs fails after a timeout', { timeout: 20_000 
   const rig = await setUp(t, 'echo installing');
   const log_file = join(rig.top, 'pipe');
   execFileSync('mkfifo', [log_file]);
-  const env = createTestEnv();
-  const driver = createOsDriver({ paths: [rig.top], log_dir: rig.top, after: env.after });
+  const driver = createOsDriver({ paths: [rig.top], log_dir: rig.top, log_timeout_ms: 3_000 });
   const lines = [];
-  const failed = assert.rejects(
-    driver.create(rig.run({ log_file }), (line) => lines.push(line), idle),
-    /cannot write the log: it took more than 60 s/,
-  );
   try {
-    await waitFor('the wait for the log', 15_000, () => lines.length > 0 && env.timers > 0);
-    await env.advance(60_000);
-    await failed;
+    await assert.rejects(
+      driver.create(rig.run({ log_file }), (line) => lines.push(line), idle),
+      /cannot write the log: it took more than 3 s/,
+    );
   } finally {
-    await readFile(log_file);
+    // A reader releases the thread that waits to open the pipe.
+    if (lines.length > 0) await readFile(log_file);
   }
 });

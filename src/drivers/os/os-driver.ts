@@ -8,9 +8,7 @@ import { createWriteStream, type WriteStream } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { finished } from 'node:stream/promises';
-import type { Env } from '../../runtime/env.ts';
-import { realAfter } from '../../runtime/real-after.ts';
-import { within } from '../../runtime/within.ts';
+import { unlessAborted } from '../../runtime/unless-aborted.ts';
 import { tapName } from '../network/tap.ts';
 import { siteVariables } from '../outbound/site-settings.ts';
 import { containedArgv } from '../process/contained-argv.ts';
@@ -30,7 +28,8 @@ export interface OsDriverOptions {
   readonly paths: readonly string[];
   /** The directory for the logs of runs that do not name a log file. */
   readonly log_dir: string;
-  readonly after?: Env['after'];
+  /** How long the log's storage may take to answer. The default is one minute. */
+  readonly log_timeout_ms?: number;
 }
 
 const max_log_bytes = 16 << 20;
@@ -122,13 +121,15 @@ class Log {
   }
 }
 
-const log_timeout_ms = 60_000;
-
 export function createOsDriver(options: OsDriverOptions): OsDriver {
+  const { log_timeout_ms = 60_000 } = options;
+
   /** A log directory that hangs must not hold the job and its locks. */
   async function awaitLog(work: Promise<unknown>): Promise<void> {
-    await within(options.after ?? realAfter, work, log_timeout_ms, 'it').catch((error: Error) => {
-      throw new DriverError('failed', `cannot write the log: ${error.message}`);
+    const timeout = AbortSignal.timeout(log_timeout_ms);
+    await unlessAborted(work, timeout).catch((error: Error) => {
+      const why = timeout.aborted ? `it took more than ${log_timeout_ms / 1000} s` : error.message;
+      throw new DriverError('failed', `cannot write the log: ${why}`);
     });
   }
 
