@@ -112,6 +112,22 @@ test('a grant permits starts only once its Raft log index is applied on this nod
   rig.loop.stop();
 });
 
+test('a node counts as catching up until its first lease permits starts, but not when a lease is late', async () => {
+  const rig = createRig();
+  await rig.env.advance(10);
+  assert.equal(rig.loop.isCatchingUp(), true, 'before the first grant');
+  rig.applied = 49;
+  rig.asked[0]!.grant(1, 50);
+  await rig.env.advance(0);
+  assert.equal(rig.loop.isCatchingUp(), true, 'before the entry is applied');
+  rig.applied = 50;
+  assert.equal(rig.loop.isCatchingUp(), false);
+  await rig.env.advance(11_000);
+  assert.match(rig.loop.mayStart() ?? '', /not renewed in time/);
+  assert.equal(rig.loop.isCatchingUp(), false);
+  rig.loop.stop();
+});
+
 test('a late grant from an older term changes nothing', async () => {
   const rig = createRig();
   await rig.env.advance(1_010);

@@ -47,7 +47,10 @@ export interface LeaseLoop {
   stage(): LeaseStage;
   /** Returns null if a guest may start now, and otherwise the reason why not. */
   mayStart(): string | null;
-  /** Whether the lease is valid, but this node has not yet applied the Raft log up to the lease's index. */
+  /**
+   * Whether this node still waits for its first lease, or has a valid one but has not yet applied the Raft
+   * log up to its index. Both normally end within moments.
+   */
   isCatchingUp(): boolean;
   left_ms(): number;
   /**
@@ -236,6 +239,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     stage,
     mayStart: () => lease.mayStart(env.now_ms(), deps.applied()),
     isCatchingUp() {
+      if (lease.state().deadline_ms === 0) return true;
       const now_ms = env.now_ms();
       const isRefusedAt = (applied: number): boolean => lease.mayStart(now_ms, applied) !== null;
       return isRefusedAt(deps.applied()) && !isRefusedAt(Number.POSITIVE_INFINITY);

@@ -80,9 +80,7 @@ const end_timeout_ms = 15_000;
 
 const catch_up_poll_ms = 100;
 
-/**
- * Resolves when this node has applied the Raft log up to the index that its lease names, or at the deadline.
- */
+/** Resolves when this node has a lease and has applied the Raft log up to its index, or at the deadline. */
 async function untilCurrent(world: ActionWorld, deadline_ms: number, signal?: AbortSignal): Promise<void> {
   while (world.isCatchingUp() && world.env.now_ms() < deadline_ms && !signal?.aborted)
     await sleep(world.env, catch_up_poll_ms);
