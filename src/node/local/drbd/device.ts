@@ -10,6 +10,7 @@
 
 import { isKeptOn } from '../../../config/disks/kept-replicas.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
+import { openChoice } from '../../../config/ha/good-replica.ts';
 import { secondaryLeaves } from '../../../config/ha/planned-shutdown.ts';
 import type { ReplicationStatus } from '../../../drivers/storage/replication.ts';
 import type { DiskSpec, DiskUse } from '../../../drivers/storage/types.ts';
@@ -101,7 +102,11 @@ export class DrbdDevice {
     this.#retries.clear();
     const end_ms = env.now_ms() + activate_timeout_ms;
     for (;;) {
-      const may_use = this.#replica()?.record.part === (use === 'migration' ? 'target' : 'owner');
+      const replica = this.#replica();
+      // A device that is still primary needs no Raft log entry, so the log cannot be relied on to refuse.
+      const choice = replica?.instance && openChoice(state, replica.instance);
+      if (choice) throw new Error(choice);
+      const may_use = replica?.record.part === (use === 'migration' ? 'target' : 'owner');
       const reason = may_use ? await this.inTurn(() => this.#pass(use)) : 'this is not its primary node';
       if (reason === null) return;
       // The failover of a lost source waits for the migration to fail.
