@@ -4,4 +4,4 @@
 declare const SKEIN_BUILD_VERSION: string | undefined;
 
 /** Skein's own version, as in package.json. */
-export const version: string = typeof SKEIN_BUILD_VERSION === 'string' ? SKEIN_BUILD_VERSION : '0.4.0-dev';
+export const version: string = typeof SKEIN_BUILD_VERSION === 'string' ? SKEIN_BUILD_VERSION : '0.4.0';
