@@ -53,7 +53,17 @@ test('scripts run in order, with an environment of their own, and all of them th
   assert.deepEqual(lines.slice(-3), ['/', 'second', 'third']);
 });
 
-test('one that hangs is ended, and what it says is cut', async () => {
+test('files that are not executable do not count towards the limit of 100 scripts', async () => {
+  for (let at = 100; at < 200; at += 1) script(`node-add-pre.d/${at}-off`, 'exit 0', 0o600);
+  script('node-add-pre.d/guard', 'exit 1');
+  const reports = await driver.run('node-add', 'pre', {}, never);
+  assert.deepEqual(
+    reports.map(({ script: name }) => name),
+    ['guard'],
+  );
+});
+
+test('a script that hangs is killed, and its output is shortened', async () => {
   script('disk-grow-post.d/hangs', 'exec sleep 600');
   script('disk-grow-post.d/talks', 'yes | head -c 3000000 >&2; exit 1');
   const quick = createHookDriver({ dir, data_dir: '/', script_timeout_ms: 300 });
@@ -63,7 +73,7 @@ test('one that hangs is ended, and what it says is cut', async () => {
   assert.ok(talks!.problem.length <= 1_000, `${talks!.problem.length} characters`);
 });
 
-test('those without a phase are in a directory of their name, and told nothing', async () => {
+test('hooks without a phase are in a directory with their name, and get no general variables', async () => {
   script('watcher/look', `env >${out}`);
   assert.deepEqual(await driver.run('watcher', null, {}, never), [{ script: 'look', problem: '' }]);
   assert.doesNotMatch(readFileSync(out, 'utf8'), /GANETI_/);

@@ -51,9 +51,12 @@ async function isProgram(path: string): Promise<boolean> {
 }
 
 async function scriptsIn(directory: string): Promise<readonly string[]> {
-  const names = (await namesIn(directory)).filter((name) => script_name.test(name)).slice(0, max_scripts);
-  const usable = await Promise.all(names.map((name) => isProgram(join(directory, name))));
-  return names.filter((_name, at) => usable[at]);
+  const scripts: string[] = [];
+  for (const name of await namesIn(directory)) {
+    if (scripts.length === max_scripts) break;
+    if (script_name.test(name) && (await isProgram(join(directory, name)))) scripts.push(name);
+  }
+  return scripts;
 }
 
 export function createHookDriver(options: HookDriverOptions): HookDriver {
