@@ -10,6 +10,9 @@ import type { BackupEntry } from '../../drivers/backup-store/types.ts';
 import type { InstanceBackup } from './export-verbs.ts';
 import { verb } from './verb.ts';
 
+/** The size of the largest disk that a backup's manifest may describe. */
+export const max_backup_disk_mib = 64 << 20;
+
 /** The backups of one instance in one target. */
 export interface SeriesRef {
   readonly target: string;

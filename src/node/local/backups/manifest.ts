@@ -14,6 +14,7 @@ import { storedMachine } from '../../../config/instances/machine/schemas.ts';
 import { type GuestSettings, guest_settings } from '../../../config/sites/guest-settings.ts';
 import { file_suffixes } from '../../../drivers/backup-store/encoding/types.ts';
 import type { Layer, Verification } from '../../../drivers/backup-store/types.ts';
+import { max_backup_disk_mib } from '../../../ops/verbs/backup-verbs.ts';
 import type { InstanceBackup } from '../../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { position } from './order.ts';
@@ -24,7 +25,6 @@ import { position } from './order.ts';
  */
 export const max_incrementals = 30;
 export const max_manifest_bytes = 1 << 20;
-const max_disk_mib = 64 << 20;
 
 const file_name = /^(\d{8}T\d{6}Z-[0-9a-f]{6})\.(.+)$/;
 
@@ -77,7 +77,7 @@ const settings = z.object({
     .array(
       z.object({
         uuid: is.id,
-        size: is.ordinal.max(max_disk_mib),
+        size: is.ordinal.max(max_backup_disk_mib),
         params: z.exactOptional(is.params),
         pool: z.exactOptional(is.name),
         role: z.exactOptional(z.enum(disk_roles)),
@@ -104,7 +104,7 @@ const layer = hashedFile('.qcow2')
     sha256: z.exactOptional(sum),
     blocks_sha256: z.exactOptional(sum),
     checksums: z.exactOptional(hashedFile('.sums')),
-    disk_bytes: z.exactOptional(is.ordinal.max(max_disk_mib * bytes_per_mib)),
+    disk_bytes: z.exactOptional(is.ordinal.max(max_backup_disk_mib * bytes_per_mib)),
     stored: z.exactOptional(z.object({ suffix: z.enum(file_suffixes), size_bytes: is.count })),
   })
   .refine(

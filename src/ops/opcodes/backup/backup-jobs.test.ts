@@ -55,6 +55,14 @@ test('a failed backup stays recorded with its error, beside the last success', a
   assert.equal(status(world), undefined);
 });
 
+test('the backup of a disk that is too large for the format fails before any data is copied', async () => {
+  const world = worldWithWeb(true);
+  const size = (64 << 20) + 1;
+  world.apply({ type: 'disk-grow', time: 1, uuid: 'inst-web', if_epoch: 1, disk: 'disk-web', size });
+  assert.match(await run(world, create, failing('backup.create')), /^error.*disk 0 .* at most 64 TiB/);
+  assert.equal(status(world)?.last, 'failure');
+});
+
 test('format 2 of a target needs feature level 6, and prevents a downgrade', async () => {
   const world = createFakeWorld();
   addVault(world);
