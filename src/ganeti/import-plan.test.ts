@@ -238,7 +238,8 @@ test('an instance that was started here is nobody’s to take over any more', as
   const disk = (index: number): string => `/srv/file/${instanceName(index)}/${uuidOf('d0d0', index)}`;
   const text = takeoverSteps(left.guests).join('\n');
   assert.match(text, /^# ==== n1: 3 guests; up to 11 GiB are copied$/m);
-  assert.ok(text.includes(`gnt-instance shutdown ${instanceName(1)} && gnt-instance modify --offline`), text);
+  const stop = `gnt-instance shutdown ${instanceName(1)} && gnt-instance modify --offline --ignore-ipolicy`;
+  assert.ok(text.includes(stop), text);
   assert.ok(text.includes(`dd if=/dev/xenvg/lv1.disk0 of=${disk(1)}.part`), text);
   assert.ok(text.includes(`mv -n /srv/ganeti/file-storage/vm3/3.file.disk0 ${disk(3)}`), text);
   // This instance was stopped in Ganeti, so the steps do not start it.

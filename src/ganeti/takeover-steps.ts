@@ -11,6 +11,9 @@ import type { PendingGuest, WaitingGuest } from './planning.ts';
 /** Quotes a string as one argument for a POSIX shell. */
 export const quoted = shellWord;
 
+/** Ganeti checks its instance policy even for this change. */
+export const markOffline = (name: string): string => `gnt-instance modify --offline --ignore-ipolicy ${name}`;
+
 /** Returns the lines of a script for `sh`. Explanations are included as shell comments. */
 export function takeoverSteps(guests: readonly WaitingGuest[]): readonly string[] {
   const nodes = [...new Set(guests.map(({ node }) => node))];
@@ -39,9 +42,7 @@ export function inPlaceSteps(guests: readonly PendingGuest[]): readonly string[]
     const commands = [
       `skein import ganeti --in-place --check --instance ${name} ${ganeti_config_path}`,
       // The shutdown also deactivates the disks of an instance that is down.
-      ...(admin_state === 'offline'
-        ? []
-        : [`gnt-instance shutdown ${name}`, `gnt-instance modify --offline --ignore-ipolicy ${name}`]),
+      ...(admin_state === 'offline' ? [] : [`gnt-instance shutdown ${name}`, markOffline(name)]),
       `skein import ganeti --in-place --yes --instance ${name} ${ganeti_config_path}`,
       ...(admin_state === 'up' ? [`skein instance startup ${name}`] : []),
     ];
@@ -55,7 +56,7 @@ function stepsOf(guest: WaitingGuest): readonly string[] {
   const name = quoted(oneLine(guest.name));
   const stop = [
     ...(admin_state === 'up' ? [`gnt-instance shutdown ${name}`] : []),
-    ...(admin_state === 'offline' ? [] : [`gnt-instance modify --offline ${name}`]),
+    ...(admin_state === 'offline' ? [] : [markOffline(name)]),
   ];
   return [
     `# -- ${name}, ${admin_state} in Ganeti`,

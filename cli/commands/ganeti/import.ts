@@ -9,7 +9,7 @@ import { isLeftOutNote } from '../../../src/errors/released-messages.ts';
 import { DocumentError, type GanetiDocument, releaseOf } from '../../../src/ganeti/document.ts';
 import { type ImportPlan, planImport, shownPlan } from '../../../src/ganeti/import-plan.ts';
 import type { InPlace, PendingGuest } from '../../../src/ganeti/planning.ts';
-import { inPlaceSteps, takeoverSteps } from '../../../src/ganeti/takeover-steps.ts';
+import { inPlaceSteps, markOffline, takeoverSteps } from '../../../src/ganeti/takeover-steps.ts';
 import { oneLine } from '../../../src/text/escape.ts';
 import { formatTable } from '../../output/table.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -135,7 +135,7 @@ function needTakenOver(plan: ImportPlan, name: string, is_here: boolean): void {
   if (state !== undefined)
     throw new CliError(
       `instance ${name} is ${state} in Ganeti, and must be offline`,
-      `gnt-instance shutdown ${name} && gnt-instance modify --offline ${name}`,
+      `gnt-instance shutdown ${name} && ${markOffline(name)}`,
     );
   throw notInPlace(plan, name);
 }

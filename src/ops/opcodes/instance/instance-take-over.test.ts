@@ -29,7 +29,7 @@ const verbsOf = (world: FakeWorld): readonly string[] => [...new Set(world.calls
 test('nothing is touched while Ganeti still has the guest', async () => {
   for (const [ganeti, expected] of [
     [{ admin_state: 'up' }, /it is up in Ganeti/],
-    [{ admin_state: 'down' }, /it is down in Ganeti.*modify --offline web/],
+    [{ admin_state: 'down' }, /it is down in Ganeti.*modify --offline --ignore-ipolicy web/],
     [{ disks_active: true }, /keeps its disks active/],
     [{ version: 'newer' }, /it has changed in Ganeti/],
   ] as const) {

@@ -145,7 +145,7 @@ async function needOffline(
   if (record.admin_state !== 'offline')
     throw refusal(
       addition,
-      `it is ${record.admin_state} in Ganeti; stop it, and run gnt-instance modify --offline ${own_name}`,
+      `it is ${record.admin_state} in Ganeti; stop it, and run gnt-instance modify --offline --ignore-ipolicy ${own_name}`,
     );
   if (record.disks_active)
     throw refusal(addition, `Ganeti keeps its disks active; run gnt-instance deactivate-disks ${own_name}`);
