@@ -188,9 +188,10 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
 
   const made = { uuid, name: given.name, sub_directory: given.file_storage_dir };
   const nodes = second === null ? null : [node.uuid, second.uuid];
-  // A test copy only borrows the serial numbers, so that they stay free for a restore.
-  const wish = given.is_test_copy ? given.machine : given.machine && grantMachine(state, given.machine, uuid);
-  const numbered = given.is_test_copy ? requests : withSerials(requests, wish);
+  // A copy for a test or a rehearsal only borrows the serial numbers, so that they stay free for a restore.
+  const borrows = given.is_test_copy || given.rehearsal;
+  const wish = borrows ? given.machine : given.machine && grantMachine(state, given.machine, uuid);
+  const numbered = borrows ? requests : withSerials(requests, wish);
   const disks = planDisks(state, node.uuid, disk_template, made, numbered, nodes, () => ctx.draw.uuid());
   if (second !== null) {
     const replicas = { primary: node.uuid, template: disk_template, disks };

@@ -62,9 +62,7 @@ export function grantMachine(state: StateView, wish: MachineWish, uuid: string):
   return { ...withoutIdentity(wish), system_uuid: own, cloud_init_id: own };
 }
 
-/**
- * The test of a backup has no NICs, and must find the disks that its guest mounts by their serial numbers.
- */
+/** A copy for a test is cut off from the network, and its guest may mount disks by their serial numbers. */
 export const machineForTest = (saved: MachineWish): MachineWish => ({
   ...withoutIdentity(saved),
   disks: saved.disks,

@@ -8,7 +8,6 @@ import type { StateView } from '../../../../config/api.ts';
 import { isLocal, isReplicated } from '../../../../config/disk-templates.ts';
 import { parametersConcerning } from '../../../../config/hypervisors/host-access.ts';
 import { withoutSmbiosUuid } from '../../../../config/hypervisors/smbios-uuid.ts';
-import { withoutIdentity } from '../../../../config/instances/machine/saved.ts';
 import type { Instance, LockRequest, Params } from '../../../../config/model.ts';
 import { fillHvParams } from '../../../../config/params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
@@ -21,6 +20,7 @@ import { clusterOf, diskLocks, findInstance, moveLocks } from '../../common/look
 import type { CreateSettings } from '../../instance/create/create-params.ts';
 import type { FillTarget } from '../../instance/create/data-source.ts';
 import { createInstance } from '../../instance/create/instance-create.ts';
+import { machineForTest } from '../../instance/machine/new-machine.ts';
 import { needStandby, placePoint } from '../bring-to-point.ts';
 import { creationOf, standbyTemplate, usableTemplates } from '../standby/create.ts';
 import { standbyPools } from '../standby/pools.ts';
@@ -75,7 +75,7 @@ function planCopy(ctx: RunContext, given: Given, point: Point): CopyPlan {
   const pools = standbyPools(state, site, point.settings, template, pnode ? [pnode] : undefined);
   const settings: CreateSettings = {
     ...creationOf({ ...wanted, name: given.new_name }, point.settings, template, pools),
-    ...(wanted.machine && { machine: withoutIdentity(wanted.machine) }),
+    ...(wanted.machine && { machine: machineForTest(wanted.machine) }),
     pnode,
     os_type: standby?.os || null,
     hvparams: withoutSmbiosUuid(withoutHostDevices(state, { ...wanted, os: standby?.os ?? '' })),

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { covers } from '../../../../config/backups/backup-coverage.ts';
 import { generationId } from '../../../../config/instances/generation-id.ts';
+import { serialOf } from '../../../../config/instances/machine/record.ts';
 import type { OpInput, Params } from '../../../../config/model.ts';
 import { expiredPoints, needsReceive } from '../../../../config/sites/standby.ts';
 import { blocksDowngrade } from '../../../../config/snapshots/commands.ts';
@@ -532,4 +533,18 @@ test('skein_if_primary removes a primary, but not one that diverges while its gu
   });
   await refuses(w, remove, /has diverged/);
   assert.ok(web(w) && !w.calls.some(({ verb }) => verb === 'disk.remove'));
+});
+
+test("a rehearsal's copy has a serial number that differs from the beginning of its disk's UUID", async (t) => {
+  const w = createFakeWorld();
+  addProd(w);
+  const ports = w.ports({});
+  t.after(lead({ ...w, ports: () => ({ ...ports, uuid: randomUUID }) }, 1).stop);
+  const machine = { disks: [{ ordinal: 0, serial: 'imported' }], nics: [{ ordinal: 0 }] };
+  deliver(w, 1, { disks: [sentDisk(1, 16)], machine });
+  await runOp(w, receive);
+  const copying = { OP_ID: 'OP_REPLICA_COPY', site_name: 'prod', point: pointNumber(1), new_name: 'copy' };
+  assert.equal(await runOp(w, { ...receive, ...copying }), null);
+  const [copy] = w.state.find('instances', 'name copy');
+  assert.equal(serialOf(copy!.machine!, copy!.disks[0]!), 'imported');
 });
