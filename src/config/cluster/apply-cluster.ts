@@ -7,7 +7,7 @@ import { detachedInTheWay } from '../disks/apply-detached.ts';
 import { checkDrbdEnabled } from '../disks/apply-drbd.ts';
 import * as is from '../field-schemas.ts';
 import { checkFilterSupport, checkInheritedParams } from '../firewall/check-filters.ts';
-import { ha_parameter_list } from '../ha/ha-parameters.ts';
+import { ha_parameter_list, storedHa } from '../ha/ha-parameters.ts';
 import { cluster_key, meta_key } from '../keys.ts';
 import {
   checkHypervisorLevels,
@@ -206,9 +206,7 @@ function withoutUnset(cluster: Cluster): Cluster {
     delete kept[name];
     if (cluster[name] !== undefined && !sameData(cluster[name], unset)) kept[name] = cluster[name];
   }
-  const ha = { ...cluster.ha };
-  for (const [name, row] of ha_parameter_list) if (row.level && ha[name] === row.default) delete ha[name];
-  return { ...kept, ha } as Cluster;
+  return { ...kept, ha: storedHa(cluster.ha) } as Cluster;
 }
 
 function checkHaLevels(ha: object, feature_level: number): void {

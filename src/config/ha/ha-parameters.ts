@@ -70,7 +70,7 @@ export const ha_parameters = {
     type: choice('no', 'yes'),
     default: 'no',
     optional: true,
-    help: 'Power off an unreachable node with its out-of-band script when a repair is waiting for it to be fenced.',
+    help: 'Power off an unreachable node with its BMC or out-of-band script when a repair is waiting for it to be fenced.',
   },
   power_off_after_ms: {
     type: integer(0, day_ms),
@@ -141,6 +141,13 @@ export const ha_parameter_list = Object.entries<HaParameter>(ha_parameters) as r
   keyof Table,
   HaParameter,
 ])[];
+
+/** Leaves out the parameters that need a feature level and have their default. */
+export function storedHa<T extends Partial<HaValues>>(ha: T): T {
+  const stored = { ...ha };
+  for (const [name, row] of ha_parameter_list) if (row.level && ha[name] === row.default) delete stored[name];
+  return stored;
+}
 
 /**
  * The maximum time for moving guests away while systemd stops the service. systemd forces the reboot or

@@ -2,8 +2,9 @@
  * Pure functions that validate the initial settings of a new cluster or a joining node. They use the parsers
  * of the opcodes that would change these settings later.
  */
-import type { Cluster, JoinSettings } from '../../../config/model.ts';
+import type { Cluster, JoinSettings, Params } from '../../../config/model.ts';
 import { changesOf, clusterSetParams } from '../../../ops/opcodes/cluster/cluster-set-params.ts';
+import { checkHa } from '../../../ops/opcodes/cluster/parameter-input.ts';
 import { mergeParams } from '../../../ops/opcodes/common/param-check.ts';
 import { changedState } from '../../../ops/opcodes/common/static-state.ts';
 import { nodeSetParams } from '../../../ops/opcodes/node/node-set-params.ts';
@@ -35,6 +36,9 @@ function reading<T>(command: string, read: () => T): T {
       : error;
   }
 }
+
+/** @throws ApiFailure `invalid` */
+export const checkFirstHa = (ha: Params): void => reading('cluster init', () => checkHa(ha));
 
 /**
  * Returns the cluster with its initial settings applied.

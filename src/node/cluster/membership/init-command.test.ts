@@ -7,7 +7,7 @@ import { createState } from '../../../config/store/state.ts';
 import { accept, nodeJoin, stateWith, tokenAdd } from '../../../config/testing/fixtures.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 import { joinSettings } from './first-settings.ts';
-import { haParams, type InitParams, initCommand } from './init-command.ts';
+import { haParams, type InitParams, init_schema, initCommand } from './init-command.ts';
 
 const facts = {
   time: 1_700_000_000,
@@ -64,10 +64,10 @@ test('each bad value is refused by name, with what was expected', () => {
     [{ file_storage_dir: 'srv' }, /file_storage_dir "srv": expected an absolute path/],
     [{ shared_file_storage_dir: '/srv/../etc' }, /shared_file_storage_dir/],
     [{ ha: { lease: 'short' } }, /ha lease "short"/],
-    [{ ha: { leese_ms: 1 } }, /unknown ha parameter "leese_ms"/],
-    [{ ha: { toString: 1 } as unknown as InitParams['ha'] }, /unknown ha parameter "toString"/],
-    [{ ha: { lease_ms: '10' } }, /lease_ms: "10" has the wrong type/],
-    [{ ha: { lease_ms: -1 } }, /lease_ms: -1, expected more than 0/],
+    [{ ha: { leese_ms: 1 } }, /unknown HA parameter "leese_ms"/],
+    [{ ha: { toString: 1 } as unknown as InitParams['ha'] }, /unknown HA parameter "toString"/],
+    [{ ha: { lease_ms: '10' } }, /lease_ms is "10": expected an integer from 1 to 300000/],
+    [{ ha: { lease_ms: -1 } }, /lease_ms is -1: expected an integer from 1 to 300000/],
   ];
   for (const [change, message] of cases)
     assert.throws(
@@ -95,6 +95,22 @@ test('lease sets and single values', () => {
   assert.deepEqual(haParams({}), default_ha);
   assert.deepEqual(haParams({ lease: 'scaled' }), scaled_ha);
   assert.equal(haParams({ lease_ms: 20_000 }).lease_ms, 20_000);
+});
+
+test('cluster init takes the values that cluster modify takes', () => {
+  const ha = {
+    margin_ms: 0,
+    drift: 0,
+    power_off_after_ms: 0,
+    fix_storage_after_ms: 0,
+    power_off_hung: 'yes',
+  };
+  const params = { ...good, ...init_schema.parse({ ...good, ha, candidate_pool_size: 1_000 }) };
+  const cluster = stateWith(initCommand(params, facts)).get('cluster', 'cluster');
+  assert.deepEqual([cluster?.ha, cluster?.candidate_pool_size], [{ ...default_ha, ...ha }, 1_000]);
+  // A stored default would prevent a downgrade.
+  const usual = stateWith(initCommand({ ...good, ha: { power_off_hung: 'no' } }, facts));
+  assert.deepEqual(usual.get('cluster', 'cluster')?.ha, default_ha);
 });
 
 test('a policy given at the founding is the cluster’s', () => {

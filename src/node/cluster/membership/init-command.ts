@@ -5,10 +5,11 @@
 
 import { isIP } from 'node:net';
 import * as z from 'zod';
-import { initialParameters } from '../../../config/cluster/cluster-parameters.ts';
+import { cluster_parameters, initialParameters } from '../../../config/cluster/cluster-parameters.ts';
 import type { Command } from '../../../config/commands.ts';
 import { default_ha, scaled_ha } from '../../../config/defaults.ts';
 import { template_names } from '../../../config/disk-templates.ts';
+import { storedHa } from '../../../config/ha/ha-parameters.ts';
 import { firstHvParams } from '../../../config/hypervisors/first-parameters.ts';
 import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import { known_levels } from '../../../config/levels.ts';
@@ -17,7 +18,7 @@ import type { Machine } from '../../../config/nodes/tables.ts';
 import { normalizeName } from '../../../config/validate.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
 import type { Input } from '../../base/api/method.ts';
-import { foundedWith } from './first-settings.ts';
+import { checkFirstHa, foundedWith } from './first-settings.ts';
 
 const scalar = z.union([z.string(), z.number(), z.boolean(), z.null()]);
 export const init_schema = z.object({
@@ -38,7 +39,7 @@ export const init_schema = z.object({
   nicparams: z.record(z.string(), z.string()),
   hvparams: z.record(z.string(), z.record(z.string(), scalar)),
   ha: z.record(z.string(), z.union([z.string(), z.number()])),
-  candidate_pool_size: z.number().int().min(1).max(100),
+  candidate_pool_size: z.number().int().min(1).max(cluster_parameters.candidate_pool_size.type.max),
   /**
    * The state machine validates the policy when the command is applied to a temporary state (bootstrap.ts).
    */
@@ -83,18 +84,8 @@ export function haParams(wanted: Readonly<Record<string, string | number>>): HaP
   const { lease, ...values } = wanted;
   if (lease !== undefined && lease !== 'scaled' && lease !== 'default')
     refuse(`ha lease "${lease}": expected default or scaled`);
-  const base = lease === 'scaled' ? scaled_ha : default_ha;
-  const merged: Record<string, string | number> = { ...base };
-  for (const [key, value] of Object.entries(values)) {
-    if (!Object.hasOwn(base, key))
-      refuse(`unknown ha parameter "${key}"; expected one of: ${Object.keys(base).join(', ')}`);
-    if (typeof value !== typeof base[key as keyof HaParams])
-      refuse(`ha parameter ${key}: ${JSON.stringify(value)} has the wrong type`);
-    if (typeof value === 'number' && !(value > 0) && !(value === 0 && key === 'drain_after_losses'))
-      refuse(`ha parameter ${key}: ${value}, expected more than 0`);
-    merged[key] = value;
-  }
-  return merged as unknown as HaParams;
+  checkFirstHa(values);
+  return storedHa({ ...(lease === 'scaled' ? scaled_ha : default_ha), ...values });
 }
 
 /** @throws ApiFailure `invalid` naming the parameter, its value and what was expected. */
