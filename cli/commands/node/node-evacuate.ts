@@ -226,7 +226,7 @@ function lossOf({ node, moves, copies }: Plan): string {
       ? ''
       : ` Secondary replicas to re-create, one at a time: ${copies
           .map(({ instance, to, warning }) => `${instance.name} on ${to.name}${shown(warning)}`)
-          .join(', ')}. Each instance has only one replica until the new one is in sync.`;
+          .join(', ')}. Each instance has only one current replica until the new one is in sync.`;
   if (moves.length === 0) return `No instance will move off node ${node.name}.${replaced}`;
   const all = moves.map(({ instance, to }) => `${instance.name} to ${to.name}`).join(', ');
   const restarted = moves.filter(({ how }) => how === 'restarts').map(({ instance }) => instance.name);

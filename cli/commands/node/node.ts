@@ -229,7 +229,7 @@ export const register: Register = (program, wrap) => {
   addSubmitOptions(addExamples(node.command('modify'), 'skein node modify --drained yes n2'))
     .description('change a node’s role, flags, addresses and parameters')
     .argument('<node>')
-    .option('-f, --force', 'skip checks')
+    .option('-f, --force', 'skip checks, even those that protect instances and their data')
     .option('-C, --master-candidate <yes|no>', 'whether the node is preferred as a voter')
     .option('-D, --drained <yes|no>', 'whether to keep new instances off the node')
     .option('-O, --offline <yes|no>', 'whether the node is marked offline')

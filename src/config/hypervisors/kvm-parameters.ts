@@ -250,7 +250,7 @@ export const kvm_parameters: ParameterTable = {
     3,
     'guest',
     bool,
-    'Let the guest filter VLANs in its paravirtual NICs; set it to false if it uses tagged VLANs',
+    'Let the guest filter VLANs in its paravirtual NICs; new instances get false, which tagged VLANs need',
   ),
   vnet_hdr: parameter('host', bool, true, 'Enable checksum and segmentation offloading for paravirtual NICs'),
   kernel_path: parameter(
@@ -262,7 +262,7 @@ export const kvm_parameters: ParameterTable = {
   initrd_path: parameter('host-resource', path, '', 'Initial RAM disk on the host, used with kernel_path'),
   kernel_args: parameter('guest', text, 'ro', 'Kernel command line, used with kernel_path'),
   root_path: parameter('guest', text, '/dev/vda1', 'Root device in the guest, used with kernel_path'),
-  kvm_path: parameter('host', path, '/usr/bin/kvm', 'QEMU executable'),
+  kvm_path: parameter('host', path, '/usr/bin/kvm', 'QEMU executable; the default means qemu-system-x86_64'),
   kvm_extra: parameter('host-device', extra_options, '', 'Extra QEMU options, quoted as in a shell'),
   kvm_flag: parameter(
     'host',

@@ -124,7 +124,7 @@ export const entry = defineProblems({
   kinds: {
     'redundancy-lost': {
       meaning:
-        'The cluster is not N+1 redundant: one more host failure would cost the quorum, or leave instances without a node that has room and works for them. Instances with local disks do not count, because they cannot fail over at all.',
+        'The cluster is not N+1 redundant: one more host failure would cost the quorum, or leave instances without a node that has room and works for them. Instances with local disks do not count, because they cannot fail over at all. The alert follows at once if a node is lost or failovers are held.',
       remedy: 'Bring voters back, add capacity, or rebalance.',
       severity: 'warning',
       alert_after_s: usual_delay_s,

@@ -106,7 +106,8 @@ const kinds = {
   },
   'node-unreachable': {
     ...absent,
-    meaning: 'A node sends no heartbeats, but is not declared lost.',
+    meaning:
+      'A node sends no heartbeats, but is not declared lost. The alert follows at once if failovers are held.',
     remedy: 'Start the host, or repair its network.',
     severity: 'warning',
     alert_after_s: usual_delay_s,

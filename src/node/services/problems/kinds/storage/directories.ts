@@ -122,7 +122,7 @@ export const entry = defineProblems({
     'storage-full': {
       ...common,
       runbook: 'disk-full',
-      meaning: `A storage directory has less than ${min_free_mib} MiB free, although it is not nearly full by its percentage.`,
+      meaning: `A storage directory has less than ${min_free_mib} MiB free, although it is not nearly full by its percentage. It is a warning if no disk needs it.`,
       remedy: 'Add space, or move disks.',
     },
   },

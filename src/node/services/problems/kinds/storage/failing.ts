@@ -92,7 +92,7 @@ export const entry = defineProblems({
       ...common,
       severity: 'critical',
       meaning:
-        "A node's storage hangs or cannot be read, or an OSD is down. It is a warning if Ceph works without that OSD.",
+        "A node's storage hangs or cannot be read, or an OSD is down. It is a warning if Ceph works without that OSD. For shared storage, the alert follows after 30 s.",
       remedy: 'Repair the mount, the disk, the file server or Ceph.',
       code: 'ENODESETUP',
     },
