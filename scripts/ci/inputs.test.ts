@@ -19,7 +19,10 @@ const contents = {
   'src/testing/fake.ts': "import '../../test/indirect.ts';",
   'test/a.test.ts': "import './support/lab.ts'; import '../src/product.ts'; import './plan.ts';",
   'test/b.test.ts': "read(new URL('../docs/guide/lvm.md')); import '../src/testing/fake.ts';",
-  'test/c.test.ts': '',
+  'test/c.test.ts': "import '../bench/load.ts';",
+  'bench/load.ts': '',
+  'bench/idle.ts': '',
+  'sim/mutants/raft.ts': '',
   'test/indirect.ts': '',
   'test/plan.ts': "'test/b.test.ts': {}",
   // biome-ignore lint/suspicious/noTemplateCurlyInString: the text of a source file
@@ -70,6 +73,13 @@ test('a corrected test invalidates only itself, and a support file only its user
   assert.equal(editing('test/server.ts'), 'a');
   assert.equal(editing('test/indirect.ts'), 'b');
   assert.equal(editing('test/plan.ts'), 'a');
+});
+
+test('a changed benchmark or mutant invalidates only the tests that import it', { skip }, (t) => {
+  const { editing } = example(t);
+  assert.equal(editing('bench/load.ts'), 'c');
+  assert.equal(editing('bench/idle.ts'), '');
+  assert.equal(editing('sim/mutants/raft.ts'), '');
 });
 
 test('any other changed, new or deleted file invalidates every test and changes the seed', { skip }, (t) => {

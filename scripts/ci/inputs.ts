@@ -14,7 +14,7 @@ export function git(root: string, ...args: readonly string[]): readonly string[]
 }
 
 const isManual = (path: string): boolean => path.startsWith('docs/') || path.endsWith('.md');
-const isTestCode = (path: string): boolean => /\.test\.ts$|^test\/.*\.ts$/.test(path);
+const isTestCode = (path: string): boolean => /\.test\.ts$|^(test|bench|sim\/mutants)\/.*\.ts$/.test(path);
 /** These tables name test files without using them. */
 const tables = ['test/plan.ts', 'test/expected-skips.ts'];
 
