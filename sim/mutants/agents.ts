@@ -101,6 +101,12 @@ export const agent_mutants: readonly Mutant[] = [
         find: 'if (unproven.length > stormThreshold(counted.length)) return [];',
         replace: 'if (unproven.length > counted.length) return [];',
       },
+      // The planner holds repairs back during a mass failure too.
+      {
+        file: 'src/node/cluster/ha/power/power-off.ts',
+        find: 'hindranceOf(subjectOf(world, one)!, restartElsewhere()) === null',
+        replace: 'one.name',
+      },
     ],
   },
   {

@@ -119,7 +119,7 @@ export const mirror_mutants: readonly Mutant[] = [
     danger:
       'Both copies are taken for the same though a write of the guest that was sent is on one of them only.',
     simulator: 'scenarios',
-    scenario: 'mirror-migrates',
+    scenario: 'mirror-leader-killed-at-switch',
     edits: [
       {
         file: 'src/node/local/guests/migration.ts',
