@@ -2,18 +2,26 @@
  * Mutants (deliberate bugs that a simulator must detect) in how a running guest switches to its secondary
  * disk replicas when its local ones fail (docs/internals/mirror.md, "The switch to the secondary").
  */
-import type { Mutant } from './mutant.ts';
+import type { Edit, Mutant } from './mutant.ts';
 
 const folder = 'src/node/local/mirror/failed-primary';
 const repair = 'src/node/cluster/ha/planner/symptoms/failed-primary.ts';
+
+/** The host's own note of a switch would otherwise hide other bugs in a recovery. */
+const forget_switch: Edit = {
+  file: `${folder}/lost-switch.ts`,
+  find: 'if (!is_recovered || !is_pair) {',
+  replace: 'if (true) {',
+};
 
 function mutant(
   name: string,
   danger: string,
   scenario: string,
   [file, find, replace]: readonly [string, string, string],
+  ...more: readonly Edit[]
 ): Mutant {
-  return { name, danger, simulator: 'scenarios', scenario, edits: [{ file, find, replace }] };
+  return { name, danger, simulator: 'scenarios', scenario, edits: [{ file, find, replace }, ...more] };
 }
 
 export const failed_primary_mutants: readonly Mutant[] = [
@@ -74,12 +82,14 @@ export const failed_primary_mutants: readonly Mutant[] = [
       'isSwitched(mirror, owner.node) ? mirror.in_sync : [owner.node]',
       '[owner.node]',
     ],
+    forget_switch,
   ),
   mutant(
     'switch-not-recorded-again',
     'The Raft log of a recovered cluster keeps trusting the old primary replica.',
     'mirror-switched-stale-log',
     [`${folder}/handler.ts`, 'proposeSwitch(deps, failed, switched_to)', 'Promise.resolve()'],
+    forget_switch,
   ),
   mutant(
     'switch-releases-gate',
@@ -103,12 +113,6 @@ export const failed_primary_mutants: readonly Mutant[] = [
     danger: 'After a recovery from an earlier log, a failed primary replica counts as current.',
     simulator: 'scenarios',
     scenario: 'mirror-switched-stale-log-guest-ended',
-    edits: [
-      {
-        file: 'src/node/local/mirror/failed-primary/lost-switch.ts',
-        find: 'if (!is_recovered || !is_pair) {',
-        replace: 'if (true) {',
-      },
-    ],
+    edits: [forget_switch],
   },
 ];
