@@ -53,13 +53,25 @@ export const partial_failure_mutants: readonly Mutant[] = [
     'const failed_starts = 2;',
     'const failed_starts = 200;',
   ),
-  partial(
-    'failed-start-drops-secondary',
-    'A start that has written nothing leaves the secondary replica out of sync, so the guest cannot start there.',
-    'src/node/local/guests/instance.ts',
-    'if (isUntouched && signal',
-    'if (false && signal',
-  ),
+  {
+    name: 'failed-start-drops-secondary',
+    danger:
+      'A start that has written nothing leaves the secondary replica out of sync, so the guest cannot start there.',
+    simulator: 'partial',
+    edits: [
+      {
+        file: 'src/node/local/guests/instance.ts',
+        find: 'if (isUntouched && signal',
+        replace: 'if (false && signal',
+      },
+      // The watch for hung storage would put the replica back in sync a little later.
+      {
+        file: 'src/node/local/guests/instance.ts',
+        find: 'if (boot.proof) watchStart',
+        replace: 'if (false) watchStart',
+      },
+    ],
+  },
   {
     name: 'failed-start-credits-secondary',
     danger: 'A secondary replica counts as in sync although the guest has written without it.',
