@@ -36,7 +36,7 @@ test('list-parameters needs no agent, and fits 80 columns', async () => {
   const list = (...argv: string[]) => runCli(null, ['cluster', 'list-parameters', ...argv]);
   const { out, status } = await list();
   assert.equal(status, 0);
-  assert.match(out, /\n {2}max_running_jobs \(default: 20\)\n {4}Maximum number of jobs/);
+  assert.match(out, /\n {2}max_running_jobs \(default: 20\)\n {4}Maximum number of running jobs/);
   assert.match(out, /\n {2}lease_ms \(default: 10s\)\n/);
   for (const line of out.split('\n')) assert.ok(line.length <= 80, line);
   assert.doesNotMatch((await list('--ha')).out, /max_running_jobs/);
