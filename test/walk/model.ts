@@ -56,6 +56,8 @@ export interface Backup {
   readonly name: string;
   readonly id: string;
   readonly owner: symbol;
+  /** The project that the instance was in, or ''. */
+  readonly project: string;
   readonly contents: readonly Content[];
   /**
    * The UUIDs of new disks that were deferred to the next start, and so are not in the backup. A restore in

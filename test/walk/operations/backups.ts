@@ -53,7 +53,8 @@ export async function addNewBackups(
     const spared = walk.row(source.instance)['disk.uuids'].filter(isSpared);
     const uuids = walk.row(source.instance)['disk.uuids'].filter((uuid) => !spared.includes(uuid));
     const saved = savedOf(source.instance, source.disks);
-    walk.model.backups.push({ ...backup, owner, contents, spared, uuids, saved });
+    const { project } = walk.row(source.instance);
+    walk.model.backups.push({ ...backup, owner, project, contents, spared, uuids, saved });
   }
 }
 
@@ -130,6 +131,10 @@ function restoreAs(walk: Walk, backup: Backup, name: string): Promise<void> {
     { owner: is_recreated ? backup.owner : undefined, saved: walk.model.replacedBy(name, backup) },
   );
 }
+
+/** Returns those of an instance's backups that a prune deletes. It counts separately for each project. */
+export const allButLast = (own: readonly Backup[], keep_last: number): readonly Backup[] =>
+  [...Map.groupBy(own, ({ project }) => project).values()].flatMap((some) => some.slice(0, -keep_last));
 
 export async function deleteBackups(walk: Walk, op: OpInput, doomed: readonly Backup[]): Promise<void> {
   const areGone = async (): Promise<boolean> =>
@@ -279,7 +284,7 @@ export const backups: readonly Operation[] = [
         ? stored.filter((backup) => model.holderOf(backup) === instance)
         : filed.filter(({ owner }) => owner === filed.at(-1)!.owner);
       const keep_last = dice.pick([1, 1, 2]);
-      const doomed = own.slice(0, -keep_last);
+      const doomed = allButLast(own, keep_last);
       return deleteBackups(
         walk,
         { OP_ID: 'OP_BACKUP_PRUNE', instance_name: name, target, keep_last },

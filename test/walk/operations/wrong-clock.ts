@@ -7,7 +7,7 @@ import { listBackups } from '../checks/backups.ts';
 import { sourceOf } from '../checks/copies.ts';
 import type { Backup, Instance } from '../model.ts';
 import type { Operation, Walk } from '../walk.ts';
-import { backUp, deleteBackups, restoreInPlace, targetWithSpace } from './backups.ts';
+import { allButLast, backUp, deleteBackups, restoreInPlace, targetWithSpace } from './backups.ts';
 
 async function rebootWithClock(walk: Walk, node: string, offset_days: number): Promise<void> {
   walk.note(`the clock of ${node} is off by ${offset_days} days at its next boot`);
@@ -53,7 +53,7 @@ export const wrong_clock: Operation = {
     if (newest?.name !== instance.name) return;
     const series = { instance_name: instance.name, target };
     await restoreInPlace(walk, instance, newest, { ...series, id: null });
-    await deleteBackups(walk, { OP_ID: 'OP_BACKUP_PRUNE', ...series, keep_last: 1 }, own.slice(0, -1));
+    await deleteBackups(walk, { OP_ID: 'OP_BACKUP_PRUNE', ...series, keep_last: 1 }, allButLast(own, 1));
     assert.ok(
       (await listBackups(walk)).some(({ id }) => id === newest.id),
       'the newest backup was pruned',
