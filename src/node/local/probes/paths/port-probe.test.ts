@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import type { Instance, Node } from '../../../../config/model.ts';
-import { freePort } from '../../../../drivers/hypervisor/kvm/migration/migration-disks.ts';
 import { createPortDriver } from '../../../../drivers/paths/port-driver.ts';
 import type { ConnectResult, PortDriver } from '../../../../drivers/paths/types.ts';
 import { aCluster, aDisk, aNode, anInstance, sceneState } from '../../../../ops/testing/placement-state.ts';
@@ -29,7 +28,8 @@ async function serve(t: TestContext, port = 0): Promise<{ port: number; connecti
 /** n1 probes n2 through real sockets, except for the ports in `firewall`. */
 async function twoNodes(t: TestContext, changes: Partial<Node> = {}, instances: readonly Instance[] = []) {
   const [agent] = await Promise.all([serve(t), serve(t, 1821)]);
-  const migration_port = await freePort(host);
+  // This range is below the ephemeral ports, so the agent's port is never a part of it.
+  const migration_port = 21_102;
   const addresses = { primary_ip: host, secondary_ip: host, addresses: [`/ip4/${host}/tcp/${agent.port}`] };
   const mirror = { nodes: ['u-n1', 'u-n2'], in_sync: ['u-n1'], epoch: 1, since: 1 };
   const state = sceneState({
