@@ -57,18 +57,13 @@ export const partial_failure_mutants: readonly Mutant[] = [
     name: 'failed-start-drops-secondary',
     danger:
       'A start that has written nothing leaves the secondary replica out of sync, so the guest cannot start there.',
-    simulator: 'partial',
+    simulator: 'scenarios',
+    scenario: 'start-fails-mirrored-goes-back',
     edits: [
       {
         file: 'src/node/local/guests/instance.ts',
         find: 'if (isUntouched && signal',
         replace: 'if (false && signal',
-      },
-      // The watch for hung storage would put the replica back in sync a little later.
-      {
-        file: 'src/node/local/guests/instance.ts',
-        find: 'if (boot.proof) watchStart',
-        replace: 'if (false) watchStart',
       },
     ],
   },

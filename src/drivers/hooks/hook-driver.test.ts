@@ -53,12 +53,16 @@ test('scripts run in order, with an environment of their own, and all of them th
   assert.deepEqual(lines.slice(-3), ['/', 'second', 'third']);
 });
 
-test('files that are not executable do not count towards the limit of 100 scripts', async () => {
-  for (let at = 100; at < 200; at += 1) script(`node-add-pre.d/${at}-off`, 'exit 0', 0o600);
+test('a script that follows 100 others still runs, and its failure is among the 100 reports', async () => {
+  for (let at = 100; at < 200; at += 1) {
+    script(`node-add-pre.d/${at}-off`, 'exit 1', 0o600);
+    script(`node-add-pre.d/${at}-on`, 'exit 0');
+  }
   script('node-add-pre.d/guard', 'exit 1');
   const reports = await driver.run('node-add', 'pre', {}, never);
+  assert.equal(reports.length, 100);
   assert.deepEqual(
-    reports.map(({ script: name }) => name),
+    reports.filter(({ problem }) => problem !== '').map(({ script: name }) => name),
     ['guard'],
   );
 });

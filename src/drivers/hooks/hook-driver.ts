@@ -23,8 +23,8 @@ export interface HookDriverOptions {
 
 const script_timeout_ms = 60_000;
 const run_timeout_ms = 300_000;
-const max_scripts = 100;
-/** The length limit for a script's error message, which is stored in the Raft log of every node. */
+/** These limits apply because the reports are stored in the Raft log of every node. */
+const max_reports = 100;
 const max_problem_chars = 1_000;
 const directory_name = /^([a-z][a-z-]{0,60}-(?:pre|post))\.d$/;
 const script_name = /^[a-zA-Z0-9_-]+$/;
@@ -50,13 +50,18 @@ async function isProgram(path: string): Promise<boolean> {
   }
 }
 
-async function scriptsIn(directory: string): Promise<readonly string[]> {
-  const scripts: string[] = [];
-  for (const name of await namesIn(directory)) {
-    if (scripts.length === max_scripts) break;
-    if (script_name.test(name) && (await isProgram(join(directory, name)))) scripts.push(name);
-  }
-  return scripts;
+async function* scriptsIn(directory: string): AsyncGenerator<string> {
+  for (const name of await namesIn(directory))
+    if (script_name.test(name) && (await isProgram(join(directory, name)))) yield name;
+}
+
+const hasScripts = async (directory: string): Promise<boolean> => !(await scriptsIn(directory).next()).done;
+
+/** If there are too many reports, failures come first, because a single one stops the operation. */
+function limited(reports: readonly HookReport[]): readonly HookReport[] {
+  if (reports.length <= max_reports) return reports;
+  const failed = reports.filter(({ problem }) => problem !== '');
+  return [...failed, ...reports.filter(({ problem }) => problem === '')].slice(0, max_reports);
 }
 
 export function createHookDriver(options: HookDriverOptions): HookDriver {
@@ -66,7 +71,7 @@ export function createHookDriver(options: HookDriverOptions): HookDriver {
       const found: string[] = [];
       for (const name of await namesIn(options.dir)) {
         const hook = directory_name.exec(name)?.[1];
-        if (hook !== undefined && (await scriptsIn(join(options.dir, name))).length > 0) found.push(hook);
+        if (hook !== undefined && (await hasScripts(join(options.dir, name)))) found.push(hook);
       }
       return found;
     },
@@ -78,7 +83,7 @@ export function createHookDriver(options: HookDriverOptions): HookDriver {
       for (const [name, value] of Object.entries({ ...given, ...general })) env[`GANETI_${name}`] = value;
       const until_ms = performance.now() + run_timeout_ms;
       const reports: HookReport[] = [];
-      for (const script of await scriptsIn(directory)) {
+      for await (const script of scriptsIn(directory)) {
         const timeout_ms = Math.min(each_ms, until_ms - performance.now());
         let problem =
           timeout_ms > 0
@@ -93,7 +98,7 @@ export function createHookDriver(options: HookDriverOptions): HookDriver {
         }
         reports.push({ script, problem });
       }
-      return reports;
+      return limited(reports);
     },
   };
 }

@@ -223,6 +223,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
 
   const mirror_deps = { ...node, mayStart: leaseRefusal, ask, propose };
   const generations = new GenerationLoop(mirror_deps);
+  const failed_starts = new Map<string, number>();
   const world: ActionWorld = {
     ...node,
     generations,
@@ -241,6 +242,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     controlGuest: (uuid, step) => power_offs.leaveTo(uuid, step),
     watchEnd: ended_guests.watch,
     starting: ended_guests.starting,
+    failed_starts,
     unseal: secrets.unseal,
     certificate: deps.certificate ?? (async () => null),
     measures: host.measures,
@@ -264,7 +266,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
       findFault: (disk) => findFault?.(disk),
       onPowerOff: (driver, uuid) => power_offs.noticed(world, driver, uuid),
     }),
-    createStoppedLoop(mirror_deps, (instance) => devices.wasRefused(instance)),
+    createStoppedLoop(mirror_deps, ({ uuid, owner }) => failed_starts.get(uuid) === owner.epoch),
   ];
   // Simulated hosts need no background comparison of replicas, because they have no data that could be
   // corrupted.

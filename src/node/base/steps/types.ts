@@ -76,6 +76,8 @@ export interface ActionWorld {
   watchEnd(uuid: string, onEnd: (powered_off: boolean) => void): () => void;
   /** Runs the start of a guest, so that a process which fails to start is not reported as a crash. */
   starting?<T>(uuid: string, start: () => Promise<T>): Promise<T>;
+  /** Maps each mirrored instance whose last start here left no guest to the owner's epoch of that start. */
+  readonly failed_starts?: Map<string, number>;
   /**
    * Decrypts a value that was encrypted for this cluster.
    * @throws An error that says why this node cannot decrypt it.

@@ -128,6 +128,16 @@ test('a node counts as catching up until its first lease permits starts, but not
   rig.loop.stop();
 });
 
+test('a node that gets no first lease stops counting as catching up, until there is a new leader', async () => {
+  const rig = createRig();
+  await rig.env.advance(default_ha.lease_ms);
+  assert.equal(rig.loop.isCatchingUp(), false);
+  rig.leader = 3;
+  rig.roleChanged();
+  assert.equal(rig.loop.isCatchingUp(), true);
+  rig.loop.stop();
+});
+
 test('a late grant from an older term changes nothing', async () => {
   const rig = createRig();
   await rig.env.advance(1_010);

@@ -49,7 +49,8 @@ export interface LeaseLoop {
   mayStart(): string | null;
   /**
    * Whether this node still waits for its first lease, or has a valid one but has not yet applied the Raft
-   * log up to its index. Both normally end within moments.
+   * log up to its index. Both normally end within moments. A first lease that a leader has not granted within
+   * the length of a lease is no longer expected, so that a step does not delay the failover of its instance.
    */
   isCatchingUp(): boolean;
   left_ms(): number;
@@ -98,6 +99,8 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   /** The interval with which the timer of the next renewal was set. */
   let interval_ms = 0;
   let timer_delay_ms = 0;
+  /** When this node started, or last learned of a new leader. */
+  let asking_since_ms = env.now_ms();
   /**
    * The report that was sent last, and the term of the leader that is known to have it. Any failed renewal of
    * that report resets the term to null.
@@ -231,6 +234,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   // A new leader gets a renewal at once, but the host need not be measured again. While there is no leader,
   // the routine renewals are enough.
   const off = replica.on('role', ({ leader }) => {
+    if (leader !== 0) asking_since_ms = env.now_ms();
     if (leader !== 0 || !deps.isAdaptive?.()) tick(true, false);
   });
   tick(true);
@@ -239,8 +243,8 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     stage,
     mayStart: () => lease.mayStart(env.now_ms(), deps.applied()),
     isCatchingUp() {
-      if (lease.state().deadline_ms === 0) return true;
       const now_ms = env.now_ms();
+      if (lease.state().deadline_ms === 0) return now_ms - asking_since_ms < deps.ha().lease_ms;
       const isRefusedAt = (applied: number): boolean => lease.mayStart(now_ms, applied) !== null;
       return isRefusedAt(deps.applied()) && !isRefusedAt(Number.POSITIVE_INFINITY);
     },

@@ -130,6 +130,18 @@ test('a secondary may neither write alone nor be activated', async () => {
   assert.deepEqual(proposals, []);
 });
 
+test('after a cluster recovery, a failed volume is not activated, and the error names both remedies', async () => {
+  const { world, host, loop, tick, commit, disk } = await start(1);
+  host.status = { ...healthy, data: 'detached' };
+  await tick();
+  await commit('mirror-failed');
+  world.apply({ type: 'cluster-recover', time: 2, generation: 1, node: node_uuid(1), words: [] });
+  await assert.rejects(
+    loop.storage.get('drbd')!.activate(volumeSpec(disk(), 'web', 0), 'exclusive'),
+    /failover --ignore-consistency web.*replace-disks -s web/,
+  );
+});
+
 test('a host that shuts down is needed until the primary has disconnected and its writes have resumed', async () => {
   const { host, loop, tick, commit } = await start(1);
   assert.deepEqual(await loop.replicating(), ['disk-web']);

@@ -39,7 +39,7 @@ import { clientRecorder, evictClients, hasClients, placedDisks } from '../disks/
 import { ownerFence } from '../disks/provider-disks.ts';
 import { hasMedia, withMedia } from '../images/media.ts';
 import { recordCleanStop } from '../mirror/clean-stop.ts';
-import { type FreshEpochs, restoreSecondaries } from '../mirror/failed-start.ts';
+import { type FreshEpochs, noteFailedStart, restoreSecondaries } from '../mirror/failed-start.ts';
 import { needCurrentReplicas } from '../mirror/generations/check.ts';
 import { needNoOrphan } from '../mirror/guest-here.ts';
 import { stopForFailover } from '../mirror/hung-primary.ts';
@@ -155,6 +155,7 @@ export async function bootInstance(
     mayStart(world, instance);
   };
   const boot: Boot = { instance, helper, with_nics, signal, check, fresh: new Map(), may_write: false };
+  world.failed_starts?.delete(instance.uuid);
   try {
     await launch(world, args, boot);
   } catch (error) {
@@ -163,6 +164,8 @@ export async function bootInstance(
       await world.controlGuest(instance.uuid, () =>
         restoreSecondaries(world, instance.uuid, boot.fresh, check, isUntouched),
       );
+    // A start that can still prove the secondary replicas complete needs no resync.
+    if (!boot.proof && usesDiskGate(instance.disk_template)) await noteFailedStart(world, instance, signal);
     throw error;
   } finally {
     if (boot.proof) watchStart(world, instance, boot.proof);

@@ -7,6 +7,7 @@ import { isUnwritten } from '../../../config/disks/generations.ts';
 import { stoppedRecordObstacle } from '../../../config/disks/stopped-sync.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import { levelHas } from '../../../config/levels.ts';
+import type { Instance } from '../../../config/model.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { type MirroredDisk, mirroredDisks } from './disks.ts';
 import { hasGuest } from './guest-here.ts';
@@ -68,6 +69,20 @@ export async function restoreSecondaries(
     const fields = { instance: instance.name, error: (error as Error).message };
     env.log('warn', 'the secondary replica stays out of sync after a failed start', fields);
   }
+}
+
+/**
+ * Lets the replicas be synchronized as those of a stopped instance are, because a guest that cannot start
+ * here can go to its secondary node only after that. It never rejects.
+ */
+export async function noteFailedStart(
+  world: ActionWorld,
+  { uuid, owner }: Instance,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const may_have_guest = await hasGuest(world, uuid).catch(() => true);
+  // Once the step is over, a later start may have succeeded.
+  if (!may_have_guest && !signal?.aborted) world.failed_starts?.set(uuid, owner.epoch);
 }
 
 export function proposeInSync(world: ActionWorld, { instance, disk, mirror }: MirroredDisk): Promise<void> {

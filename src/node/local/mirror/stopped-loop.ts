@@ -37,7 +37,7 @@ interface Attempt extends CopyPosition {
 }
 
 /**
- * @param cannotStart Whether an instance that should run has no guest, and waits for something on this host.
+ * @param cannotStart Whether an instance that should run has no guest, because its last start here failed.
  * It may be able to start on its secondary node, but only after the resync.
  */
 export function createStoppedLoop(

@@ -7,14 +7,13 @@ import { duplicateWarning } from '../../../config/backups/backups.ts';
 import { runOfName } from '../../../config/burnin/names.ts';
 import { doubtOf } from '../../../config/copies/doubt.ts';
 import type { JobCommand } from '../../../config/copies/permitted.ts';
-import { disksOf } from '../../../config/copies/survivors.ts';
-import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import { type CreatedBackup, max_backup_disk_mib } from '../../verbs/backup-verbs.ts';
-import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts';
+import type { CreatedBackup } from '../../verbs/backup-verbs.ts';
+import { instanceLocks, needInstance } from '../common/lookup.ts';
+import { unfitForBackup } from './backup-source.ts';
 import { warnOfDoubtfulCopy } from './doubt-warning.ts';
 import {
   duplicateTargets,
@@ -37,8 +36,7 @@ export const error_chars = 1_000;
  * is recorded before the job fails.
  */
 function obstacle({ state }: RunContext, { instance_name, target }: CreateParams): string | null {
-  const { uuid, node_name, node_offline } = instanceFacts(state, instance_name);
-  const instance = needInstance(state, uuid);
+  const instance = needInstance(state, instance_name);
   if (instance.burnin !== runOfName(target)) needUnreserved(state, target);
   try {
     needTarget(state, target);
@@ -46,10 +44,7 @@ function obstacle({ state }: RunContext, { instance_name, target }: CreateParams
     if (state.get('backup_targets', target) === undefined) throw error;
     return (error as OpError).message;
   }
-  const too_large = disksOf(state, instance).findIndex(({ size }) => size > max_backup_disk_mib);
-  if (too_large >= 0)
-    return `disk ${too_large} is too large, because a backup holds disks of at most ${max_backup_disk_mib >> 20} TiB`;
-  return node_offline ? `node ${node_name} is marked offline` : unfitSource(state, instance);
+  return unfitForBackup(state, instance.uuid);
 }
 
 function changeDetectionNote({ compare_reason }: CreatedBackup): string {

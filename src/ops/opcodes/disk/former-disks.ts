@@ -13,12 +13,15 @@ import { clusterOf } from '../common/lookup.ts';
 /**
  * Notifies the nodes of the coming removal. Call it before the disks are removed from the configuration.
  * Nodes that another step has already notified can be left out.
+ * @param is_final Whether the opcode is past its point of no return. A node then does not store the undo
+ * action of the step, so it needs the notice in the replicated state even if it answers.
  */
 export async function announceRemoval(
   ctx: RunContext,
   former: readonly PlacedDisk[],
   nodes: readonly string[],
   prefix = '',
+  is_final = false,
 ): Promise<void> {
   const args = { disks: former };
   const undo = { verb: 'disk.discard', args } as const;
@@ -27,9 +30,10 @@ export async function announceRemoval(
       undo,
       tolerate_lost: true,
     });
+    if (notified && !is_final) continue;
+    const is_stored = await storeNotice(ctx, `${prefix}notice-${at}`, node, former);
     if (notified) continue;
     const name = ctx.state.get('nodes', node)?.name ?? node;
-    const is_stored = await storeNotice(ctx, `${prefix}notice-${at}`, node, former);
     const later = is_stored ? 'it deletes them' : 'skein cluster verify lists the files';
     await ctx.log(
       `node ${name} is down, so the old disks remain on it; when it is back, ${later}`,

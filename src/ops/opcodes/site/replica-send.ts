@@ -5,13 +5,13 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { JobCommand } from '../../../config/copies/permitted.ts';
-import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import type { SentPoint } from '../../verbs/replica-verbs.ts';
+import { unfitForBackup } from '../backup/backup-source.ts';
 import { warnOfDoubtfulCopy } from '../backup/doubt-warning.ts';
 import { mebibytes } from '../backup/target-lookup.ts';
 import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts';
@@ -33,15 +33,13 @@ type SendResult = NodeVerbs['replica.send']['result'];
 const wrongState = (text: string): OpError => new OpError('OpPrereqError', text, 'wrong_state');
 
 function planTransfer(state: StateView, uuid: string): { name: string; node: string; site: string } {
-  const { name, owner, node_name, node_offline } = instanceFacts(state, uuid);
+  const { name, owner } = instanceFacts(state, uuid);
   const replica = state.get('site_replicas', uuid);
   if (!replica?.schedule) throw wrongState(`instance ${name} is not replicated; see skein replication add`);
   const { role, site } = replica;
   if (role !== 'primary') throw wrongState(`this site is not the primary of instance ${name}`);
   if (state.get('sites', site)?.paused) throw wrongState(`replication with site ${site} is paused`);
-  const unfit = node_offline
-    ? `node ${node_name} is marked offline`
-    : unfitSource(state, needInstance(state, uuid));
+  const unfit = unfitForBackup(state, uuid);
   if (unfit !== null) throw wrongState(unfit);
   return { name, node: owner.node, site };
 }
