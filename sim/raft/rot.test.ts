@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { bootstrapLog, configurationOf, openLogStore } from '../../src/consensus/index.ts';
+import { bootstrapLog, configurationOf, type LogStore, openLogStore } from '../../src/consensus/index.ts';
 import { records_offset } from '../../src/consensus/log/segment.ts';
 import { Knobs } from '../kit/knobs.ts';
 import { SimDisk } from './disk.ts';
@@ -57,3 +57,38 @@ test('a misdirected write is detected when the log is opened', async () => {
   const { initial } = await openLogStore(world, options);
   assert.notEqual(initial.fault, undefined);
 });
+
+const hard_state = { term: 1, vote: 1, commit: 0 };
+const snapshot = { index: 1, term: 1, configuration: configurationOf([1]) };
+const next_calls: Record<string, (log: LogStore) => Promise<void>> = {
+  'the switch to a new segment': (log) => log.append(hard_state, [entry(3)]),
+  'a compaction': (log) => log.compact(snapshot, 0),
+};
+
+for (const [name, nextCall] of Object.entries(next_calls)) {
+  test(`an acknowledged write that the disk has lost is detected after a kill during ${name}`, async () => {
+    const disk = new SimDisk();
+    const killed = Promise.withResolvers<void>();
+    let is_acknowledged = false;
+    const world = disk.attach((operation) => {
+      if (!is_acknowledged || operation !== 'sync') return null;
+      killed.resolve();
+      return new Promise(() => undefined);
+    });
+    await bootstrapLog(world, configurationOf([1]));
+    const log = await openLogStore(world, options);
+    await log.append(hard_state, [entry(1)]);
+    disk.astray = (_name, offset) => {
+      if (offset < records_offset) return null;
+      disk.astray = null;
+      void nextCall(log);
+      // The space between the two slots is never read, so the write leaves no trace there.
+      return 1024;
+    };
+    await log.append(hard_state, [entry(2)]);
+    is_acknowledged = true;
+    await killed.promise;
+    const restarted = disk.attach(() => null);
+    assert.notEqual((await openLogStore(restarted, options)).initial.fault, undefined);
+  });
+}

@@ -172,6 +172,10 @@ function dropUnused(scanned: Scanned[]): string | null {
   if (last === undefined || before === undefined) return null;
   if (before.scan.slot?.sealed !== false || last.scan.batches.length > 0) return null;
   if (last.scan.tail.type === 'corrupt') return null;
+  // A segment is created only after the batch that it continues has been synced. If that batch is missing,
+  // the disk has lost it, and `checkSegments` must see both segments.
+  const stored = before.scan.batches.at(-1)?.end ?? before.scan.slot.base;
+  if (last.scan.slot !== null && last.scan.slot.base.batch > stored.batch) return null;
   scanned.pop();
   return last.name;
 }

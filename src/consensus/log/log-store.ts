@@ -279,14 +279,23 @@ class Store implements DiskLogStore {
       try {
         await this.#run(taken);
         for (const call of taken) call.resolve();
-        const can_wait = this.#cancelBurst !== null && this.#writer.slot_is_behind;
-        if (this.#queue.length === 0 && !can_wait) await this.#writer.markDurable(false);
+        if (!this.#writesSlotSoon()) await this.#writer.markDurable(false);
       } catch (error) {
         this.#failure = error instanceof Error ? error : new Error(String(error));
         for (const call of [...taken, ...this.#queue.splice(0)]) call.reject(this.#failure);
       }
     }
     this.#working = null;
+  }
+
+  /**
+   * Whether the next append or the end of the burst will record that the last batch is durable. A compaction
+   * or a reset does not, and may take long.
+   */
+  #writesSlotSoon(): boolean {
+    const next = this.#queue[0];
+    if (next !== undefined) return next.type === 'append';
+    return this.#cancelBurst !== null && this.#writer.slot_is_behind;
   }
 
   /**
