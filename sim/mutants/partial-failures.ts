@@ -54,6 +54,19 @@ export const partial_failure_mutants: readonly Mutant[] = [
     'const failed_starts = 200;',
   ),
   {
+    name: 'failed-start-prevents-resync',
+    danger: 'A secondary replica stays out of sync while the starts fail, so the guest cannot start there.',
+    simulator: 'scenarios',
+    scenario: 'start-fails-secondary-behind',
+    edits: [
+      {
+        file: 'src/node/local/mirror/failed-start.ts',
+        find: 'world.failed_starts?.set(uuid, owner.epoch);',
+        replace: '',
+      },
+    ],
+  },
+  {
     name: 'failed-start-drops-secondary',
     danger:
       'A start that has written nothing leaves the secondary replica out of sync, so the guest cannot start there.',

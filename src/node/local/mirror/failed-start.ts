@@ -82,7 +82,10 @@ export async function noteFailedStart(
 ): Promise<void> {
   const may_have_guest = await hasGuest(world, uuid).catch(() => true);
   // Once the step is over, a later start may have succeeded.
-  if (!may_have_guest && !signal?.aborted) world.failed_starts?.set(uuid, owner.epoch);
+  if (may_have_guest || signal?.aborted) return;
+  for (const [other, epoch] of world.failed_starts ?? [])
+    if (world.state.get('instances', other)?.owner.epoch !== epoch) world.failed_starts?.delete(other);
+  world.failed_starts?.set(uuid, owner.epoch);
 }
 
 export function proposeInSync(world: ActionWorld, { instance, disk, mirror }: MirroredDisk): Promise<void> {

@@ -192,3 +192,22 @@ test('the explanation names the symptom, the attempts and the time of the next o
   ]);
   assert.deepEqual(explainRepair(subjectIn(worldOf(60))), []);
 });
+
+test('failing starts are repeated less often while they would interrupt the resync of the secondary', () => {
+  function stepAfter(ago_s, mirrors) {
+    const failed = { opcode: 'OP_INSTANCE_STARTUP', count: 20, try_elsewhere: true };
+    const attempts = anAttempt('i-vm', 'down', { ...failed, at_ms: now_ms - 1000 * ago_s });
+    const world = worldOf(7200, { report: { guests: [], mirrors }, attempts });
+    const disks = world.state.list('disks');
+    const behind = disks.map((disk) => ({ ...disk, mirror: { ...disk.mirror, in_sync: ['u-n1'] } }));
+    const subject = subjectIn({ ...world, state: sceneState({ ...world, disks: behind }) });
+    const plan = planRepair(subject, symptomsOf(subject));
+    return plan.type === 'act' ? plan.remedy.step : plan.type;
+  }
+  const resync = { disk: 'd-a', left_bytes: 2 ** 40 };
+  assert.equal(stepAfter(301, undefined), 'restart');
+  assert.equal(stepAfter(301, [resync]), 'wait');
+  assert.equal(stepAfter(3601, [resync]), 'restart');
+  assert.equal(stepAfter(301, [{ ...resync, problem: 'the secondary is full' }]), 'restart');
+  assert.equal(stepAfter(301, [{ ...resync, disk: 'd-other' }]), 'restart');
+});

@@ -19,7 +19,7 @@ import type { Attempt, Attempts, HaWorld } from '../world.ts';
 
 /** If a guest stops again within this time, its repair counts as failed. */
 export const stable_ms = 60_000;
-const usual_backoff: Backoff = { first_ms: 1000, last_ms: 300_000 };
+export const usual_backoff: Backoff = { first_ms: 1000, last_ms: 300_000 };
 /** No delay is longer than this, and a successful repair is remembered for as long. */
 export const longest_delay_ms = 3_600_000;
 /**

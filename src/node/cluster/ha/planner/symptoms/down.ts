@@ -6,8 +6,9 @@ import { levelHas } from '../../../../../config/levels.ts';
 import type { Evidence } from '../../../../../config/model.ts';
 import { fillHvParams } from '../../../../../config/params.ts';
 import { evidenceOn, isHealthy, isSuspect } from '../../evidence.ts';
+import { longest_delay_ms, usual_backoff } from '../../repair/attempts.ts';
 import { whyAwaitsHost, whyDisarmed } from '../hindrances.ts';
-import { type Remedy, restartElsewhere, type Subject, type Symptom } from '../symptom.ts';
+import { type Backoff, type Remedy, restartElsewhere, type Subject, type Symptom } from '../symptom.ts';
 
 /** The guest has shut itself down, and `user_shutdown` allows it to stay down. */
 export function shutDownByUser(subject: Subject): Symptom | null {
@@ -55,11 +56,19 @@ function ended(subject: Subject): Symptom {
   const blames_node = world.attempts.get(attemptKey(instance.uuid, down_cause))?.try_elsewhere;
   if (!blames_node || !levelHas(world.cluster.feature_level, 'the repair of partial failures'))
     return down(text, restart);
-  return down(text, restart, {
+  const symptom = down(text, restart, {
     ...restartElsewhere({ skein_cause: 'does-not-start' }),
     reason: `it does not start or keep running on ${owner.name}`,
     hindrance: whyDisarmed(subject),
   });
+  return isResyncing(subject) ? { ...symptom, retry: backoff_during_resync } : symptom;
+}
+
+/** Each start makes the resync begin again, so a large disk needs longer pauses between the starts. */
+const backoff_during_resync: Backoff = { ...usual_backoff, last_ms: longest_delay_ms };
+
+function isResyncing({ instance, report }: Subject): boolean {
+  return (report?.mirrors ?? []).some(({ disk, problem }) => instance.disks.includes(disk) && !problem);
 }
 
 function lostWithHost(subject: Subject, evidence: Evidence): Symptom {
