@@ -115,6 +115,7 @@ const since = {
   'the identity of a BMC': 7,
   'adding Secure Boot certificates': 7,
   'passing a device through': 7,
+  'a removal that outlasts a reboot': 7,
 };
 
 type Feature = keyof typeof since;

@@ -46,6 +46,8 @@ export interface RunContext extends OpContext {
   commitNow(name: string, make: () => readonly JobCommand[] | null): Promise<readonly unknown[] | null>;
   /** The name of the recorded step that a replay asks for next; null if nothing is recorded from here on. */
   upcoming(): string | null;
+  /** Whether the opcode has passed its point of no return. A replay knows that from its first step on. */
+  isPastNoReturn(): boolean;
   /**
    * Passes decisions of the opcode that are not in its parameters on to the hooks. Call it before the first
    * change.
@@ -214,6 +216,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     filterProblems: (node) => session.wait(ports.filterProblems(node)),
     now_ms: () => ports.now_ms(),
     upcoming: () => journal.upcoming()?.name ?? null,
+    isPastNoReturn: () => journal.past_no_return,
     foretell: () => undefined,
     promised: session.promised,
     answerIfDry: () => undefined,

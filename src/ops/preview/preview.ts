@@ -171,6 +171,7 @@ class RunningPreview implements Preview {
       until: async (holds) => holds(),
       probe: async (node) => ports.evidence(node) === null,
       upcoming: () => null,
+      isPastNoReturn: () => false,
       log: async () => undefined,
       commitNow: end,
       pointOfNoReturn: end,

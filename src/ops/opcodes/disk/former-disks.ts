@@ -13,15 +13,12 @@ import { clusterOf } from '../common/lookup.ts';
 /**
  * Notifies the nodes of the coming removal. Call it before the disks are removed from the configuration.
  * Nodes that another step has already notified can be left out.
- * @param is_final Whether the opcode is past its point of no return. A node then does not store the undo
- * action of the step, so it needs the notice in the replicated state even if it answers.
  */
 export async function announceRemoval(
   ctx: RunContext,
   former: readonly PlacedDisk[],
   nodes: readonly string[],
   prefix = '',
-  is_final = false,
 ): Promise<void> {
   const args = { disks: former };
   const undo = { verb: 'disk.discard', args } as const;
@@ -30,7 +27,7 @@ export async function announceRemoval(
       undo,
       tolerate_lost: true,
     });
-    if (notified && !is_final) continue;
+    if (notified && !forgetsSteps(ctx)) continue;
     const is_stored = await storeNotice(ctx, `${prefix}notice-${at}`, node, former);
     if (notified) continue;
     const name = ctx.state.get('nodes', node)?.name ?? node;
@@ -42,7 +39,14 @@ export async function announceRemoval(
   }
 }
 
-/** Stores the notice for a node that is down in the replicated state. Returns false if that is impossible. */
+/**
+ * Past the point of no return, a node does not store the undo action of a step, so it needs the notice in the
+ * replicated state even if it answers. A leader of an older release could not resume a job with that step.
+ */
+const forgetsSteps = (ctx: RunContext): boolean =>
+  ctx.isPastNoReturn() && levelHas(clusterOf(ctx.state).feature_level, 'a removal that outlasts a reboot');
+
+/** Stores the notice for a node in the replicated state. Returns false if that is impossible. */
 async function storeNotice(
   ctx: RunContext,
   step: string,

@@ -237,7 +237,7 @@ async function removeSecondCopies(
       skip_lost ? undefined : because('replicas-not-removed', { instance: name }),
     );
   });
-  await announceRemoval(ctx, facts.disks, dead ?? [], '', true);
+  await announceRemoval(ctx, facts.disks, dead ?? []);
 }
 
 /** If a node cannot delete a disk on shared storage, at most this many other nodes are asked to do it. */
