@@ -55,8 +55,9 @@ test('a Xen guest migrates and fails over without losing a record', async (t) =>
   });
 
   await step('It migrates live to x2.', async () => {
-    await cluster.skein(`instance migrate --force --migration-mode live -n x2 ${guest}`);
+    console.log(await cluster.skein(`instance migrate --force --migration-mode live -n x2 ${guest}`));
     await writesOn(x2, 1);
+    console.log(await cluster.skein('instance list -o name,hypervisor,pnode,status'));
     assert.deepEqual(await x1.domains(), []);
     await cluster.skein('cluster verify');
   });

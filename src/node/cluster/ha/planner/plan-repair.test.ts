@@ -194,10 +194,10 @@ test('the explanation names the symptom, the attempts and the time of the next o
 });
 
 test('failing starts are repeated less often while they would interrupt the resync of the secondary', () => {
-  function stepAfter(ago_s, mirrors) {
+  function stepAfter(ago_s, mirrors, instance) {
     const failed = { opcode: 'OP_INSTANCE_STARTUP', count: 20, try_elsewhere: true };
     const attempts = anAttempt('i-vm', 'down', { ...failed, at_ms: now_ms - 1000 * ago_s });
-    const world = worldOf(7200, { report: { guests: [], mirrors }, attempts });
+    const world = worldOf(7200, { instance, report: { guests: [], mirrors }, attempts });
     const disks = world.state.list('disks');
     const behind = disks.map((disk) => ({ ...disk, mirror: { ...disk.mirror, in_sync: ['u-n1'] } }));
     const subject = subjectIn({ ...world, state: sceneState({ ...world, disks: behind }) });
@@ -210,4 +210,8 @@ test('failing starts are repeated less often while they would interrupt the resy
   assert.equal(stepAfter(3601, [resync]), 'restart');
   assert.equal(stepAfter(301, [{ ...resync, problem: 'the secondary is full' }]), 'restart');
   assert.equal(stepAfter(301, [{ ...resync, disk: 'd-other' }]), 'restart');
+  assert.deepEqual(
+    [stepAfter(301, [{ ...resync, stalled: true }]), stepAfter(301, [resync], { disk_template: 'drbd' })],
+    ['restart', 'restart'],
+  );
 });

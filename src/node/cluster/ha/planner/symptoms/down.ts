@@ -1,4 +1,5 @@
 /** The symptoms of a guest that does not run: it has ended, or its node is lost or has rebooted. */
+import { usesDiskGate } from '../../../../../config/disk-templates.ts';
 import { soundNodeIn } from '../../../../../config/ha/good-replica.ts';
 import { remakeProblem } from '../../../../../config/ha/recreate.ts';
 import { attemptKey, down_cause } from '../../../../../config/ha/repair-attempts.ts';
@@ -67,8 +68,12 @@ function ended(subject: Subject): Symptom {
 /** Each start makes the resync begin again, so a large disk needs longer pauses between the starts. */
 const backoff_during_resync: Backoff = { ...usual_backoff, last_ms: longest_delay_ms };
 
+/** Whether a start would interrupt a resync that makes progress. DRBD continues its resync after a start. */
 function isResyncing({ instance, report }: Subject): boolean {
-  return (report?.mirrors ?? []).some(({ disk, problem }) => instance.disks.includes(disk) && !problem);
+  if (!usesDiskGate(instance.disk_template)) return false;
+  return (report?.mirrors ?? []).some(
+    ({ disk, problem, stalled }) => instance.disks.includes(disk) && !problem && !stalled,
+  );
 }
 
 function lostWithHost(subject: Subject, evidence: Evidence): Symptom {
