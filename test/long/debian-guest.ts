@@ -14,15 +14,17 @@ import { runCommand } from '../../src/drivers/process/run-command.ts';
 import { connectApi } from '../../src/node/services/api/api-client.ts';
 import { withHookedLab } from '../cluster/jobs-support.ts';
 import { allMembers, cliOk, type Lab, rowOf, waitUntil } from '../cluster/support.ts';
+import { requireNoObstacle } from './require.ts';
 
 const cache = join(process.env['SKEIN_TEST_CACHE'] ?? join(tmpdir(), 'skein-test-cache'), 'debian-guest');
 const definition = new URL('../../src/drivers/os/definitions/skein-debian', import.meta.url);
 const slow_ms = 600_000;
 const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIExample';
 
-const skip =
-  (process.getuid?.() !== 0 && 'installing Debian needs root') ||
-  ((await findProgram('debootstrap')) === null && 'debootstrap is not installed');
+requireNoObstacle(process.getuid?.() !== 0 && 'needs root');
+requireNoObstacle(
+  (await findProgram('debootstrap')) === null && 'needs debootstrap: apt-get install debootstrap',
+);
 
 /** Waits for root's shell on the guest's serial console, runs a command there, and returns its output. */
 async function inGuest(lab: Lab, command: string): Promise<string> {
@@ -49,7 +51,7 @@ async function inGuest(lab: Lab, command: string): Promise<string> {
   }
 }
 
-test('a Debian guest boots, migrates and fails over', { skip, timeout: 3_600_000 }, async (t) => {
+test('a Debian guest boots, migrates and fails over', { timeout: 3_600_000 }, async (t) => {
   const os_path = mkdtempSync(join(tmpdir(), 'debian-guest-'));
   t.after(() => rmSync(os_path, { recursive: true }));
   const own = join(os_path, 'skein-debian');

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { parseArgs } from 'node:util';
 import { DrbdCluster, guest, whyNoDrbd } from '../hosts/support/drbd-cluster.ts';
 import { ok, type UmlHost } from '../hosts/support/uml-hosts.ts';
+import { requireNoObstacle } from './require.ts';
 
 type Place = Awaited<ReturnType<DrbdCluster['place']>>;
 /** Injects a fault into a host, and resolves to the function that repairs it. */
@@ -149,8 +150,7 @@ async function run(cluster: DrbdCluster, first: number, count: number): Promise<
 const { values } = parseArgs({
   options: { rounds: { type: 'string', default: '20' }, first: { type: 'string', default: '1' } },
 });
-const obstacle = await whyNoDrbd();
-if (obstacle) throw new Error(`this test ${obstacle}`);
+requireNoObstacle(await whyNoDrbd());
 const clean_ups: (() => Promise<void>)[] = [];
 const cleanUp = () => Promise.all(clean_ups.splice(0).map((each) => each()));
 process.once('SIGINT', () => void cleanUp().finally(() => process.exit(130)));

@@ -1,7 +1,8 @@
 import { test } from 'node:test';
 import { whyNoDrbd } from '../hosts/support/drbd-cluster.ts';
 import { switchBetweenUmlSites } from '../hosts/support/uml-sites.ts';
+import { requireNoObstacle } from './require.ts';
 
-test('a guest on DRBD switches to the other site and returns', { skip: await whyNoDrbd() }, (t) =>
-  switchBetweenUmlSites(t, 'drbd'),
-);
+requireNoObstacle(await whyNoDrbd());
+
+test('a guest on DRBD switches to the other site and returns', (t) => switchBetweenUmlSites(t, 'drbd'));

@@ -11,8 +11,11 @@ import { whyNoDrbd } from '../hosts/support/drbd-cluster.ts';
 import { withUmlHosts } from '../hosts/support/uml-hosts.ts';
 import { addGuests, packGaneti, startGaneti } from './ganeti-takeover/ganeti-hosts.ts';
 import { giveBack, startSkein, takeOver } from './ganeti-takeover/stages.ts';
+import { requireNoObstacle } from './require.ts';
 
-test("Ganeti's guests are taken over in place, and go back", { skip: await whyNoDrbd() }, async (t) => {
+requireNoObstacle(await whyNoDrbd());
+
+test("Ganeti's guests are taken over in place, and go back", async (t) => {
   const scratch = mkdtempSync(join(tmpdir(), 'skein-ganeti-'));
   t.after(() => rmSync(scratch, { recursive: true, force: true }));
   const archive = join(scratch, 'ganeti.tar');

@@ -5,7 +5,8 @@
 import { test } from 'node:test';
 import { passOnUmlHosts } from '../hosts/burnin/support/uml.ts';
 import { whyNoUmlHosts } from '../hosts/support/uml-hosts.ts';
+import { requireNoObstacle } from './require.ts';
 
-const skip = await whyNoUmlHosts();
+requireNoObstacle(await whyNoUmlHosts());
 
-test('a burn-in passes on logical volumes and leaves nothing', { skip }, (t) => passOnUmlHosts(t, 'plain'));
+test('a burn-in passes on logical volumes and leaves nothing', (t) => passOnUmlHosts(t, 'plain'));

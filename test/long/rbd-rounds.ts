@@ -24,6 +24,7 @@ import { recorderOf } from './add-record-guest.ts';
 import { faults, guest } from './rbd-faults.ts';
 import { haOf, healAll } from './record-world.ts';
 import type { Judge } from './recorder.ts';
+import { requireNoObstacle } from './require.ts';
 
 const { values } = parseArgs({
   options: {
@@ -105,8 +106,7 @@ async function play(world: CephLab, judge: Judge, signal: AbortSignal): Promise<
   say('no write was lost, and nothing is left in the pool');
 }
 
-const missing = await whyNoCeph();
-if (missing) throw new Error(`this test ${missing}`);
+requireNoObstacle(await whyNoCeph());
 await isolateFromRealCeph();
 const end = new AbortController();
 for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => end.abort());

@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { whyNoEmulatedHost } from '../hosts/support/emulated-host.ts';
+import { requireNoObstacle } from './require.ts';
 import { Records } from './xen-failover/records.ts';
 import { slowdown } from './xen-failover/slow-clock.ts';
 import { guest, XenCluster } from './xen-failover/xen-cluster.ts';
@@ -15,8 +16,7 @@ const seconds = (ms: number): string =>
   `${(ms / 1000).toFixed(1)} s (${(ms / 1000 / slowdown).toFixed(1)} s on the hosts' clocks)`;
 
 test('a Xen guest migrates and fails over without losing a record', async (t) => {
-  // This is no reason to skip, because the exit status must say whether everything was shown.
-  assert.equal(await whyNoEmulatedHost(), false);
+  requireNoObstacle(await whyNoEmulatedHost());
   const cluster = await XenCluster.start(t);
   const records = new Records(t, cluster.lab);
   const [x1, x2] = cluster.nodes;
