@@ -140,15 +140,15 @@ test('without a Node of its own: PATH’s if it is new enough, else a clear mess
       `#!/bin/sh\ncase $1 in --version) echo ${version};; *) exec '${process.execPath}' "$@";; esac\n`,
     );
   const run = () => start(join(bare, 'bin/skein'), ['x'], { PATH: `${join(dir, 'path')}:/usr/bin:/bin` });
-  for (const version of ['v24.15.0', 'v26.0.1', 'v100.0.0']) {
+  for (const version of ['v26.0.0', 'v27.0.1', 'v100.0.0']) {
     fake(version);
     assert.equal(run().status, 0, version);
   }
-  for (const version of ['v20.20.2', 'v24.14.9', 'v9.99.0', 'garbage', '']) {
+  for (const version of ['v20.20.2', 'v24.15.0', 'v25.9.0', 'v9.99.0', 'garbage', '']) {
     fake(version);
     const { status, err } = run();
     assert.equal(status, 1, version);
-    assert.match(err, /needs Node 24\.15 or later.*\nTry: npm ci/);
+    assert.match(err, /needs Node 26 or later.*\nTry: npm ci/);
   }
 });
 
@@ -170,7 +170,7 @@ test('a Node on PATH wins over the package’s own only if it is newer', () => {
     [next_patch, 'other'],
     ['v100.0.0', 'other'],
     [process.version, process.execPath],
-    ['v24.15.0', process.execPath],
+    ['v26.0.0', process.execPath],
     ['v100.0.0-nightly1', process.execPath],
   ] as const;
   for (const [version, expected] of cases)

@@ -1,7 +1,6 @@
 /**
  * Bundles the programs that the launchers in bin/ run into dist/: the `skein` command, the agent and its
- * keeper. This script must also run on the system's Node (18 and later), because npm's `prepare` step uses
- * that.
+ * keeper. It is plain JavaScript, because scripts/package/prepare.mjs loads it.
  *
  * The build is reproducible. Each file is replaced atomically, so builds may run concurrently with each other
  * and with tests. The build fails if anything cannot be built, or if a program can load something that its
@@ -224,7 +223,7 @@ async function build(esbuild, bundle, version) {
     bundle: true,
     write: false,
     platform: 'node',
-    target: 'node24',
+    target: 'node26',
     sourcemap,
     legalComments: 'none',
     logLevel: 'error',

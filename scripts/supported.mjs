@@ -7,9 +7,8 @@ import process from 'node:process';
 function problem() {
   if (process.platform !== 'linux')
     return "Skein's demonstration and tests need Linux, so run them in a Linux container or virtual machine.";
-  const [major, minor] = process.versions.node.split('.').map(Number);
-  if (major > 24 || (major === 24 && minor >= 15)) return null;
-  return `Skein needs Node 24.15 or later instead of ${process.versions.node}, which "npm ci --include=optional" installs on x64 and arm64 with glibc.`;
+  if (Number.parseInt(process.versions.node, 10) >= 26) return null;
+  return `Skein needs Node 26 or later instead of ${process.versions.node}, which "npm ci --include=optional" installs on x64 and arm64 with glibc.`;
 }
 
 const sentence = problem();

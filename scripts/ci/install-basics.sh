@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what the quick suite needs so that it skips nothing. The slow tests name further packages in test/plan.ts.
-# This is a shell script, because CI runs it before npm has installed a Node that can run TypeScript.
+# This is a shell script, because CI runs it before npm has installed the dependencies.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export DEBIAN_FRONTEND=noninteractive

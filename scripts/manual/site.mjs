@@ -1,6 +1,5 @@
 /**
- * Turns the README, docs/ and every file that they link to into the files below /ui/manual/. Runs on Node 18
- * and later.
+ * Turns the README, docs/ and every file that they link to into the files below /ui/manual/.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, posix } from 'node:path';

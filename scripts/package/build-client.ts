@@ -19,7 +19,7 @@ const manifest = {
   version: buildVersion(root),
   description: 'The command line of Skein, for workstations',
   license: JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).license,
-  engines: { node: '>=24' },
+  engines: { node: '>=26' },
   bin: { skein: 'main.cjs' },
 };
 const copied = ['LICENSE', ...client_parts];

@@ -1,6 +1,6 @@
 /**
- * npm's `prepare` step: the build, and workarounds for npm 9 and for `npm install --global git+URL`. Runs on
- * Node 18 and later.
+ * npm's `prepare` step: the build, and workarounds for npm 9 and for `npm install --global git+URL`. It is
+ * plain JavaScript, so that a copy of 0.3.0 that was installed with Debian's npm can be upgraded with it.
  *
  * To prepare a git dependency, npm runs `npm install` in a temporary clone, and then this script once more.
  * That inner npm inherits --global. So it installs no development dependencies, and it replaces the directory

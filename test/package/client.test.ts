@@ -74,9 +74,9 @@ test('it runs without a home directory', () => {
 test('it says so if Node is too old', () => {
   fs.writeFileSync(
     join(home, 'old.cjs'),
-    "Object.defineProperty(process.versions, 'node', { value: '18.19.0' });",
+    "Object.defineProperty(process.versions, 'node', { value: '25.9.0' });",
   );
   const { status, stderr } = skein('--version', { NODE_OPTIONS: '--require ./old.cjs' });
-  assert.match(stderr, /^skein: needs Node 24 or later, but .*\nTry: /);
+  assert.match(stderr, /^skein: needs Node 26 or later, but .*\nTry: /);
   assert.equal(status, 1);
 });

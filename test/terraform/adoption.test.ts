@@ -190,6 +190,6 @@ describe('the provider', () => {
       symlinkSync(await requireProgram(name), join(bin, name));
     workspace.env.PATH = bin;
     declare(workspace, { instance: { name: 'vm' } });
-    await assert.rejects(workspace.tofu('plan'), /needs\s+Node\s+24/);
+    await assert.rejects(workspace.tofu('plan'), /needs\s+Node\s+26/);
   });
 });

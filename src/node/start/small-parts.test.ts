@@ -48,10 +48,10 @@ test('an event loop that lags three times running is noticed, one long pause is 
   assert.equal(env.timers, 0);
 });
 
-test('Node releases with known holes are warned of', () => {
-  for (const bad of ['v24.22.0', 'v24.9.9', 'v26.12.0', 'v26.10.0', 'v25.9.0', 'v22.30.0'])
-    assert.match(nodeVersionWarning(bad) ?? '', new RegExp(`${bad}.*24\\.22\\.1 or 26\\.12\\.1`));
-  for (const good of ['v24.22.1', 'v24.23.0', 'v26.12.1', 'v26.13.0-nightly', 'v27.0.0', 'v28.1.0'])
+test('an unsupported Node, or one with known vulnerabilities, causes a warning', () => {
+  for (const bad of ['v24.23.0', 'v26.12.0', 'v26.10.0', 'v25.9.0', 'v22.30.0'])
+    assert.match(nodeVersionWarning(bad) ?? '', new RegExp(`${bad}.*at least 26\\.12\\.1`));
+  for (const good of ['v26.12.1', 'v26.13.0-nightly', 'v27.0.0', 'v28.1.0'])
     assert.equal(nodeVersionWarning(good), null, good);
 });
 

@@ -45,6 +45,7 @@ const fill_share = `chmod 755 .
 git -C "$1" ls-files -z --cached --others --exclude-standard | tar -C "$1" --null -T - --ignore-failed-read -cf checkout.tar
 cache=$(npm config get cache)/_cacache
 cp -al "$cache" . || cp -a "$cache" .
+cp "$3" node
 ssh-keygen -q -t ed25519 -N '' -f hosts-key
 openssl req -x509 -newkey rsa:2048 -nodes -keyout server.key -out server.crt -subj /CN=${image_host} -addext subjectAltName=DNS:${image_host}
 mkdir -p images/cloud/trixie/latest
@@ -90,6 +91,7 @@ printf '%s\\n' 'Host host?' 'IdentityFile /share/hosts-key' >/root/.ssh/config`;
 
 const prepare_checkout = `mkdir -p /root/skein /root/.npm/_cacache
 tar -C /root/skein -xf /share/checkout.tar
+ln -s /share/node /usr/local/bin/node
 printf '%s\\n' offline=true audit=false progress=false update-notifier=false >/root/.npmrc
 # With an address for each package, npm needs no index of the registry, and finds the package by its checksum.
 sed -i 's|"integrity":|"resolved": "https://cache.invalid/package.tgz", &|' /root/skein/package-lock.json
@@ -116,7 +118,7 @@ export async function startSite(cleanup: AsyncDisposableStack): Promise<readonly
   const [root, image] = await Promise.all([hostRoot(), bootableCloudImage()]);
   const share = mkdtempSync(join(tmpdir(), 'skein-tutorial-'));
   cleanup.defer(() => rmSync(share, { recursive: true, force: true }));
-  sh(share, fill_share, checkout, image);
+  sh(share, fill_share, checkout, image, process.execPath);
   writeFileSync(join(share, 'reader.exp'), reader);
   const lan = await startNetwork(cleanup);
   startServers(share, lan, cleanup);

@@ -3,14 +3,8 @@
  * listens on a network.
  */
 
-/**
- * For each supported major version, the first release without known vulnerabilities, as [major, minor,
- * patch].
- */
-const security_releases: readonly (readonly [number, number, number])[] = [
-  [24, 22, 1],
-  [26, 12, 1],
-];
+/** The first release of the supported major version that has no known vulnerabilities. */
+const secure = { major: 26, minor: 12, patch: 1 } as const;
 
 /**
  * Returns a warning about this Node.js version, or null if there is nothing to warn about.
@@ -21,10 +15,10 @@ export function nodeVersionWarning(version: string): string | null {
     .replace(/^v/, '')
     .split(/[.-]/)
     .map((part) => Number.parseInt(part, 10) || 0);
-  const wanted = security_releases.map((release) => release.join('.')).join(' or ');
-  if (major > Math.max(...security_releases.map(([line]) => line))) return null;
-  const release = security_releases.find(([line]) => line === major);
-  if (!release) return `Node.js ${version} is not a supported release: expected at least ${wanted}`;
-  const behind = minor < release[1] || (minor === release[1] && patch < release[2]);
+  const wanted = `${secure.major}.${secure.minor}.${secure.patch}`;
+  if (major > secure.major) return null;
+  if (major < secure.major)
+    return `Node.js ${version} is not a supported release: expected at least ${wanted}`;
+  const behind = minor < secure.minor || (minor === secure.minor && patch < secure.patch);
   return behind ? `Node.js ${version} has known security vulnerabilities: expected at least ${wanted}` : null;
 }
