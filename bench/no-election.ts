@@ -89,7 +89,7 @@ export const noElection: Figure = {
           const log = join(lab.dir, 'busy.log');
           busy.push(await startChild([process.execPath, '-e', 'for (;;);'], { namespace: null, log }));
         }
-        for (const end_ms = nowMs() + context.minutes * 60_000; nowMs() < end_ms; ) {
+        for (const end_ms = nowMs() + context.minutes * 60_000; nowMs() < end_ms;) {
           context.signal.throwIfAborted();
           await sleep(look_every_ms);
           for (const node of lab.nodes) {

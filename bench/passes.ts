@@ -37,7 +37,7 @@ async function costOf(work: () => Promise<unknown>): Promise<Cost> {
   const done = work().finally(() => {
     is_over = true;
   });
-  for (let last_ms = begun_ms, is_last = false; !is_last; ) {
+  for (let last_ms = begun_ms, is_last = false; !is_last;) {
     await setImmediate();
     is_last = is_over;
     block_ms = Math.max(block_ms, nowMs() - last_ms);

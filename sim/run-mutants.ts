@@ -230,7 +230,7 @@ async function huntAmong(
   first: number,
   seeds: number,
 ): Promise<Outcome> {
-  for (let from = first; ; ) {
+  for (let from = first; ;) {
     const outcome = await judge(name, simulator, base, from, seeds);
     if (outcome.breach === null || values['no-control']) return outcome;
     const real = await realOn(simulator, base, outcome.seeds - 1);

@@ -79,7 +79,7 @@ async function round(
   const times: number[] = [];
   const begun_ms = nowMs();
   const client = async (): Promise<void> => {
-    for (let sent_ms = nowMs(); sent_ms - begun_ms < round_ms; ) {
+    for (let sent_ms = nowMs(); sent_ms - begun_ms < round_ms;) {
       await ask();
       const done_ms = nowMs();
       times.push(done_ms - sent_ms);

@@ -48,7 +48,7 @@ async function readLines(
   let [text, line, bytes] = ['', '', 0];
   for await (const chunk of stream as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const found = chunk.indexOf(10, at);
       const end = found < 0 ? chunk.length : found;
       line += chunk.toString('latin1', at, Math.min(end, at + kept_bytes - line.length));

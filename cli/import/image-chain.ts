@@ -18,7 +18,7 @@ export interface Qcow2Header {
 }
 
 function backingFormat(head: Buffer, from: number, to: number): string | null {
-  for (let at = from; at + 8 <= to && head.readUInt32BE(at) !== 0; ) {
+  for (let at = from; at + 8 <= to && head.readUInt32BE(at) !== 0;) {
     const length = head.readUInt32BE(at + 4);
     if (head.readUInt32BE(at) === backing_format_extension)
       return head.toString('latin1', at + 8, at + 8 + Math.min(length, 16));

@@ -79,7 +79,7 @@ export function stringsOf(source: string): readonly string[] {
   const joined = source.replace(/(['`]) \+\n\s*\1/g, '');
   for (let line of joined.split('\n').filter((each) => !/^\s*(\/?\*|\/\/)/.test(each))) {
     // Replace the innermost `${…}` first, because its expression may contain strings of its own.
-    for (let before = ''; line !== before; ) {
+    for (let before = ''; line !== before;) {
       before = line;
       line = line.replace(/\$\{((?:[^{}]|(?<!\$)\{[^{}]*\})*)\}/g, (_all, expression: string) => {
         expression.replace(literal, keep);

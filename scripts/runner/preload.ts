@@ -6,7 +6,7 @@ import { after, beforeEach } from 'node:test';
 // Hundreds of processes load the same modules. With the cache, only the first removes their types and
 // compiles them.
 enableCompileCache(join(import.meta.dirname, '../../node_modules/.cache/tests'));
-const { default: fc } = await import('fast-check');
+const fc = await import('fast-check');
 
 const seed = process.env.SKEIN_TEST_SEED;
 if (seed !== undefined) fc.configureGlobal({ ...fc.readConfigureGlobal(), seed: Number(seed) });

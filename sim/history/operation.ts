@@ -28,8 +28,7 @@ export interface Operation {
 }
 
 export type CheckResult =
-  | { readonly ok: true }
-  | { readonly ok: false; readonly key: string; readonly reason: string };
+  { readonly ok: true } | { readonly ok: false; readonly key: string; readonly reason: string };
 
 /** An operation in words, for a person who looks for it in the history. */
 export function describeOperation(op: Operation): string {

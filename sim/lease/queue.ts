@@ -20,7 +20,7 @@ export class Queue {
   push(at: number, fn: () => void): void {
     const heap = this.#heap;
     heap.push({ at, order: this.#order++, fn });
-    for (let i = heap.length - 1; i > 0; ) {
+    for (let i = heap.length - 1; i > 0;) {
       const parent = (i - 1) >> 1;
       if (!this.#before(i, parent)) break;
       this.#swap(i, parent);
@@ -34,7 +34,7 @@ export class Queue {
     const last = heap.pop();
     if (top === undefined || last === undefined || heap.length === 0) return top;
     heap[0] = last;
-    for (let i = 0; ; ) {
+    for (let i = 0; ;) {
       let least = i;
       for (const child of [2 * i + 1, 2 * i + 2])
         if (child < heap.length && this.#before(child, least)) least = child;

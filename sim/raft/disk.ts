@@ -12,15 +12,7 @@ import type { Knobs } from '../kit/knobs.ts';
 const sector_bytes = 512;
 
 export type DiskOperation =
-  | 'list'
-  | 'read'
-  | 'open'
-  | 'rename'
-  | 'remove'
-  | 'directory'
-  | 'write'
-  | 'truncate'
-  | 'sync';
+  'list' | 'read' | 'open' | 'rename' | 'remove' | 'directory' | 'write' | 'truncate' | 'sync';
 
 interface Pending {
   readonly offset: number;
@@ -247,7 +239,7 @@ function tear(inode: Inode, draws: Knobs): void {
     } else if (fate < 0.5) {
       place(inode, offset, bytes);
     } else {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const end = Math.min(bytes.length, at + sector_bytes - ((offset + at) % sector_bytes));
         if (draws.chance(0.6)) place(inode, offset + at, bytes.subarray(at, end));
         at = end;

@@ -24,13 +24,7 @@ export interface NetworkKnobs {
 }
 
 export type NetworkFault =
-  | 'lost'
-  | 'duplicated'
-  | 'reordered'
-  | 'swallowed'
-  | 'clogged'
-  | 'reset'
-  | 'altered';
+  'lost' | 'duplicated' | 'reordered' | 'swallowed' | 'clogged' | 'reset' | 'altered';
 
 export interface NetworkEvents {
   readonly sent: (process: SimProcess, to: MemberId, bytes: Uint8Array) => void;

@@ -84,8 +84,7 @@ export type Command = { [T in Simple]: Checked<T> }[Simple] | StepEnd | Batch;
 export type TagKind = Checked<'tags'>['kind'];
 
 export type ApplyResult =
-  | { readonly ok: true; readonly value: unknown }
-  | { readonly ok: false; readonly error: Refusal };
+  { readonly ok: true; readonly value: unknown } | { readonly ok: false; readonly error: Refusal };
 
 /** The compiler cannot tell that a command has the fields of the declaration that its type selects. */
 export const declarations = declared as unknown as Readonly<

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { default_ha, scaled_ha } from './defaults.ts';
 import { horizonMs } from './ha/failover-timeout.ts';
 import { autorepairPolicy, isProtected } from './ha/protected.ts';
@@ -203,7 +203,7 @@ describe('names', () => {
     assert.throws(() => canonical(Number.NaN), TypeError);
     assert.throws(() => canonical(1n), TypeError);
   });
-  it('the same data is what has the same canonical text', () => {
+  it('the same data is what has the same canonical text', async () => {
     // The generator uses few values, so that equal pairs are common. Keys come in any order, and some have
     // the value undefined.
     const data = fc.letrec((tie) => ({
@@ -222,7 +222,7 @@ describe('names', () => {
           .map((members) => Object.fromEntries(members)),
       ),
     })).value;
-    fc.assert(
+    await fc.assert(
       fc.property(data, data, (a, b) => {
         assert.equal(sameData(a, b), canonical(a) === canonical(b));
         assert.ok(sameData(a, structuredClone(a)));

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   configurationOf,
   enterJoint,
@@ -56,8 +56,8 @@ function byCases(voters: readonly MemberId[], of: readonly (boolean | undefined)
   return outcomes.has(true) ? 'won' : 'lost';
 }
 
-test('`majorityReached` gives the same index as counting the voters', () => {
-  fc.assert(
+test('`majorityReached` gives the same index as counting the voters', async () => {
+  await fc.assert(
     fc.property(half, reached, (voters, of) => {
       assert.equal(
         majorityReached(voters, (voter) => of[voter]),
@@ -68,8 +68,8 @@ test('`majorityReached` gives the same index as counting the voters', () => {
   );
 });
 
-test('a joint quorum has reached the lower of the indexes that its two halves have reached', () => {
-  fc.assert(
+test('a joint quorum has reached the lower of the indexes that its two halves have reached', async () => {
+  await fc.assert(
     fc.property(half, half, reached, (a, b, of) => {
       const joint = (voters: MemberId[], voters_outgoing: MemberId[]): number =>
         quorumReached({ voters, voters_outgoing }, (voter) => of[voter]);
@@ -83,8 +83,8 @@ test('a joint quorum has reached the lower of the indexes that its two halves ha
   );
 });
 
-test('the quorum index does not change when lower indexes fall or higher ones rise', () => {
-  fc.assert(
+test('the quorum index does not change when lower indexes fall or higher ones rise', async () => {
+  await fc.assert(
     fc.property(half, half, reached, number, (voters, voters_outgoing, of, other) => {
       const halves = { voters, voters_outgoing };
       const before = quorumReached(halves, (voter) => of[voter]);
@@ -108,8 +108,8 @@ test('the quorum index does not change when lower indexes fall or higher ones ri
   );
 });
 
-test('a simple or joint vote is decided exactly when no further answer can change it', () => {
-  fc.assert(
+test('a simple or joint vote is decided exactly when no further answer can change it', async () => {
+  await fc.assert(
     fc.property(half, half, answers, (a, b, of) => {
       const vote = (voter: MemberId): boolean | undefined => of[voter];
       const joint = (voters: MemberId[], voters_outgoing: MemberId[]): string =>
@@ -127,8 +127,8 @@ test('a simple or joint vote is decided exactly when no further answer can chang
   );
 });
 
-test('a late answer does not change a vote that is already decided', () => {
-  fc.assert(
+test('a late answer does not change a vote that is already decided', async () => {
+  await fc.assert(
     fc.property(half, half, answers, answers, (voters, voters_outgoing, of, late) => {
       const halves = { voters, voters_outgoing };
       const before = quorumVote(halves, (voter) => of[voter]);
@@ -169,9 +169,9 @@ function byLastWord(from: Configuration, changes: readonly MemberChange[]): Conf
   return configurationOf(all('add-voter'), all('add-learner'));
 }
 
-test('a joint change and a series of single changes give the same configuration', () => {
+test('a joint change and a series of single changes give the same configuration', async () => {
   let compared = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(start, fc.array(change, { maxLength: 5 }), (from, changes) => {
       const goal = byLastWord(from, changes);
       const entered = enterJoint(from, changes, true);
@@ -202,8 +202,8 @@ test('a joint change and a series of single changes give the same configuration'
   assert.ok(compared > 5_000, `${compared} of 10,000 cases could be compared`);
 });
 
-test('a planned change gives the requested members, and is joint only if several voters change', () => {
-  fc.assert(
+test('a planned change gives the requested members, and is joint only if several voters change', async () => {
+  await fc.assert(
     fc.property(start, fc.array(change, { maxLength: 5 }), (from, changes) => {
       const goal = byLastWord(from, changes);
       const plan = planChange(from, changes);

@@ -48,7 +48,7 @@ async function syncDirectory(path: string): Promise<void> {
 function logFile(handle: Awaited<ReturnType<typeof open>>): LogFile {
   return {
     async write(offset, bytes) {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         at += (await handle.write(bytes, at, bytes.length - at, offset + at)).bytesWritten;
       }
     },

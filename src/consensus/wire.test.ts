@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeFrame, encodeFrame, type Frame, packArray, WireError, wire_limits } from './wire.ts';
 
 const envelope = { from: 1, to: 2, term: 7 };
@@ -117,7 +117,7 @@ test('an invalid frame is refused with a message that says what is wrong', () =>
   assert.throws(() => decodeFrame(new Uint8Array(wire_limits.frame_bytes + 1)), WireError);
 });
 
-test('decoding arbitrary bytes gives a frame or a WireError', () => {
+test('decoding arbitrary bytes gives a frame or a WireError', async () => {
   const tampered = fc
     .tuple(fc.constantFrom(...frames), fc.nat(), fc.integer({ min: 0, max: 255 }))
     .map(([f, at, value]) => {
@@ -125,7 +125,7 @@ test('decoding arbitrary bytes gives a frame or a WireError', () => {
       bytes[at % bytes.length] = value;
       return bytes;
     });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.uint8Array({ maxLength: 80 }), tampered), (bytes) => {
       try {
         decodeFrame(bytes);

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createFakeWorld } from '../ops/testing/fake-world.ts';
 import { DocumentError, parseDocument } from './document.ts';
 import { planImport } from './import-plan.ts';
@@ -90,12 +90,12 @@ const odd = fc.oneof(
   ),
 );
 
-test('any document with anything in any place of it: a plan, or a DocumentError', () => {
+test('any document with anything in any place of it: a plan, or a DocumentError', async () => {
   const world = createFakeWorld(2);
   const present = presentIn(world.state);
   const outcomes = { planned: 0, refused: 0 };
   const spoils = fc.array(fc.tuple(fc.nat(), odd), { minLength: 1, maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(spoils, (changes) => {
       const document = ganetiDocument(2, 4);
       document.nodes[uuidOf('b0b0', 0)].name = 'n1';
@@ -121,9 +121,9 @@ test('any document with anything in any place of it: a plan, or a DocumentError'
   assert.deepEqual(presentIn(world.state), present);
 });
 
-test('any file with some of its characters changed is read or refused', () => {
+test('any file with some of its characters changed is read or refused', async () => {
   const text = JSON.stringify(ganetiDocument(1, 1));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(text.length), fc.nat(200), fc.string({ maxLength: 3 }), (at, length, put) => {
       problemsOf(text.slice(0, at) + put + text.slice(at + length));
     }),

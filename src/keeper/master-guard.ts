@@ -104,7 +104,7 @@ export class MasterGuard {
    */
   async settled(): Promise<void> {
     // A write may begin during the wait for a removal, and the other way round.
-    for (let recording: unknown = null; recording !== this.#recording; ) {
+    for (let recording: unknown = null; recording !== this.#recording;) {
       recording = this.#recording;
       await recording;
       await this.idle();

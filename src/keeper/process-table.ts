@@ -518,7 +518,7 @@ export class ProcessTable {
   }
 
   async #removeWhenGone(entry: Entry): Promise<void> {
-    for (let step_ms = 1; !group.isGroupGone(entry.group) || !group.removeGroup(entry.group); ) {
+    for (let step_ms = 1; !group.isGroupGone(entry.group) || !group.removeGroup(entry.group);) {
       await sleep(timers, step_ms);
       step_ms = Math.min(step_ms * 2, longest_poll_ms);
     }

@@ -1,11 +1,10 @@
 /**
  * A short path through libp2p for the common message: one small yamux data frame on an idle connection.
  *
- * libp2p passes every message through three buffered streams (TCP, Noise and yamux) with an event for each,
- * and answers it with a window update. That costs several times as much CPU as the encryption and the system
- * call. This path sends and accepts the same bytes, with the library's keys and flow control. It applies only
- * while no layer has anything buffered, so it cannot reorder data, and it leaves every other case to the
- * library.
+ * libp2p passes every message through three buffered streams (TCP, Noise and yamux) with an event for each.
+ * That costs several times as much CPU as the encryption and the system call. This path sends and accepts the
+ * same bytes, with the library's keys and flow control. It applies only while no layer has anything buffered,
+ * so it cannot reorder data, and it leaves every other case to the library.
  *
  * The interfaces below name private fields of the pinned versions. libp2p-fast-path.test.ts checks them after
  * an upgrade.
@@ -35,10 +34,7 @@ interface NoiseLayer extends Layer {
 interface YamuxStream extends Layer {
   readonly streamId: number;
   readonly state: number;
-  readonly recvWindow: number;
-  readonly recvWindowCapacity: number;
   sendWindowCapacity: number;
-  sendWindowUpdate(): void;
   handleData(frame: { header: { type: number; flag: number; length: number }; data: Uint8Array }): void;
 }
 
@@ -60,11 +56,6 @@ const max_record_bytes = 0xffff;
 const header_bytes = 12;
 /** yamux's `StreamState.Established`: no flag is waiting to be sent. */
 const established = 3;
-/**
- * A stream returns credit in steps of this size. Its window is 256 KiB, so the sender never waits for the
- * last step.
- */
-const window_step_bytes = 32 * 1024;
 
 /** Gives each connection of a yamux factory the short path. The connections must be Noise over TCP. */
 export function withFastPath(makeFactory: () => StreamMuxerFactory): () => StreamMuxerFactory {
@@ -103,10 +94,6 @@ export function onStreamData(stream: Stream, handler: (chunk: Uint8Array) => voi
 
 function install(noise: NoiseLayer, muxer: Yamux): void {
   const tcp = noise.stream;
-  // The library would write a record's length and its body with a system call each.
-  const write = tcp.send.bind(tcp);
-  tcp.send = (data) => write(joined(data));
-
   const buffer = tcp.onData.bind(tcp);
   tcp.onData = (data) => {
     const taken = data instanceof Uint8Array ? receiveRecords(noise, muxer, data) : 0;
@@ -122,11 +109,6 @@ function install(noise: NoiseLayer, muxer: Yamux): void {
 function installOnStream(noise: NoiseLayer, stream: YamuxStream): YamuxStream {
   const queue = stream.send.bind(stream);
   stream.send = (data) => (data instanceof Uint8Array && sendRecord(noise, stream, data)) || queue(data);
-  const update = stream.sendWindowUpdate.bind(stream);
-  stream.sendWindowUpdate = () => {
-    const used_bytes = stream.recvWindow - stream.recvWindowCapacity;
-    if (stream.state !== established || used_bytes >= window_step_bytes) update();
-  };
   return stream;
 }
 

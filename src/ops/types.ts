@@ -217,13 +217,7 @@ export interface DiskSpace {
  * explains each state.
  */
 export type BalloonState =
-  | 'fixed'
-  | 'manual'
-  | 'booting'
-  | 'testing'
-  | 'working'
-  | 'no-driver'
-  | 'not-following';
+  'fixed' | 'manual' | 'booting' | 'testing' | 'working' | 'no-driver' | 'not-following';
 
 export type { NodeCopy };
 

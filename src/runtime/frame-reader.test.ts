@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FrameError, FrameReader, joinFrames } from './frame-reader.ts';
 
 describe('frame reader', () => {
-  it('gives back the frames that were joined, however the stream is cut', () => {
-    fc.assert(
+  it('gives back the frames that were joined, however the stream is cut', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 }),
         fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 10 }),

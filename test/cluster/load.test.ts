@@ -95,7 +95,7 @@ class Client {
 
   /** Status and results of a job that has ended. */
   async untilEnded(job: number): Promise<readonly [string, unknown]> {
-    for (let previous_job_info: unknown = null; ; ) {
+    for (let previous_job_info: unknown = null; ;) {
       const body = JSON.stringify({ fields: ['status', 'opresult'], previous_job_info });
       const { job_info } = (await this.ask('GET', `/2/jobs/${job}/wait`, body)) as {
         job_info: [string, unknown];

@@ -180,7 +180,7 @@ export async function waitUntil<T>(
   pause_ms = 50,
 ): Promise<NonNullable<Exclude<T, false>>> {
   const deadline = Date.now() + timeout_ms;
-  for (let last = ''; ; ) {
+  for (let last = ''; ;) {
     try {
       const value = await condition();
       if (value !== false && value !== null && value !== undefined)

@@ -23,7 +23,7 @@ const argument = /\s([\w-]+)(?:=(?:\(([^()]*)\)|(\S+)))?/g;
 export function parseCases(text: string): readonly Case[] {
   const lines = text.split('\n');
   const cases: Case[] = [];
-  for (let at = 0; at < lines.length; ) {
+  for (let at = 0; at < lines.length;) {
     const head = lines[at]!;
     if (head.trim() === '' || head.startsWith('#')) {
       at += 1;

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import test from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decide, policyOf } from '../../src/config/firewall/policy.ts';
 import { trackingFamily } from '../../src/drivers/network/filter/kernel-support.ts';
 import { NicFilter } from '../../src/drivers/network/filter/nic-filter.ts';
@@ -48,7 +48,7 @@ function randomConfigurations() {
     source_check: fc.boolean(),
   });
   const all = fc.record({ groups: fc.tuple(group, group, group), nics: fc.tuple(nic, nic, nic) });
-  return fc.sample(all, { seed, numRuns: rounds, unbiased: true });
+  return fc.sample(all, { seed, numRuns: rounds, plugins: [fc.unbiased()] });
 }
 
 function isAllowed({ from, to, family }, protocol, port) {
@@ -67,7 +67,7 @@ async function agreesWithPackets(t) {
     host.guests.flatMap((to) => (to === from ? [] : [0, 1].map((family) => ({ from, to, family })))),
   );
   const counts = { true: 0, false: 0 };
-  for (const configuration of randomConfigurations()) {
+  for (const configuration of await randomConfigurations()) {
     for (const [index, name] of names.entries()) host.setGroup(name, ...configuration.groups[index]);
     for (const [index, guest] of host.guests.entries()) host.setNic(guest, configuration.nics[index]);
     await host.update();

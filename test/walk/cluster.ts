@@ -127,7 +127,7 @@ export class Cluster {
 /** Repeats a check until it passes. When the time is over, its last error is the failure. */
 export async function eventually<T>(check: () => Promise<T>, timeout_ms = patience_ms): Promise<T> {
   const started = Date.now();
-  for (let is_reported = false; ; ) {
+  for (let is_reported = false; ;) {
     try {
       return await check();
     } catch (error) {

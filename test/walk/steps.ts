@@ -50,7 +50,7 @@ async function prepare(walk: Walk): Promise<void> {
 
 async function takeStep(walk: Walk, choices: readonly Operation[], fault_rate: number): Promise<string> {
   const fault = walk.dice.chance(fault_rate) ? chooseFault(walk.dice, walk.site) : null;
-  for (let left = choices; left.length > 0; ) {
+  for (let left = choices; left.length > 0;) {
     const operation = walk.dice.weighted(left);
     walk.fault = fault;
     try {

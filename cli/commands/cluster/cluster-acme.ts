@@ -58,7 +58,7 @@ function statusLines(status: Status): readonly string[] {
 
 async function followOrder(session: Session, { wait }: WaitOptions): Promise<void> {
   if (wait && !session.globals.json) session.terminal.err('Waiting for the certificate.\n');
-  for (const deadline = Date.now() + wait_ms; Date.now() < deadline; ) {
+  for (const deadline = Date.now() + wait_ms; Date.now() < deadline;) {
     const status = await session.call('acme.status', {});
     if (!wait) return printStatus(session, status);
     if (!status.enabled) throw new CliError('ACME was disabled during the order', help);

@@ -50,8 +50,7 @@ const words = (text: string): readonly string[] => text.split(',').filter((word)
 
 /** A parser for the text of an option, or for all its texts if the option may be repeated. */
 type Reader =
-  | ((text: string, option: string) => unknown)
-  | { readonly repeated: (texts: readonly string[]) => unknown };
+  ((text: string, option: string) => unknown) | { readonly repeated: (texts: readonly string[]) => unknown };
 
 const structured_readers: { readonly [K in ClusterParameterName]?: Reader } = {
   enabled_hypervisors: words,

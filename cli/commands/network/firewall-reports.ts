@@ -56,7 +56,7 @@ async function followLog(
   if (!page.watching) throw new CliError(page.warnings.join('; '), `skein instance info ${instance}`);
   terminal.endWithOutput?.();
   const end_ms = performance.now() + duration_ms;
-  for (let previous: typeof page | undefined; ; ) {
+  for (let previous: typeof page | undefined; ;) {
     if (page.watching && !previous?.watching)
       terminal.err(
         `Watching ${instance} for dropped packets, up to about 10 a second for each NIC. Times are in UTC.\n`,

@@ -49,7 +49,7 @@ export class SparseFile implements AsyncDisposable {
         needSpace(this.#dir, space_step_bytes);
         this.#checked_bytes = this.written_bytes + space_step_bytes;
       }
-      for (let at = offset; at < offset + length; )
+      for (let at = offset; at < offset + length;)
         at += fs.writeSync(this.#fd, bytes, at, offset + length - at, position + at);
       this.written_bytes += length;
     }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeText } from '../../../src/text/decode.ts';
 import { untidyForms } from '../../../src/text/testing/variants.ts';
 import { ImportError } from '../types.ts';
@@ -130,7 +130,7 @@ test('the encoding and layout of the XML file make no difference, and a truncate
     assert.throws(() => read(sample.slice(0, index)), ImportError);
 });
 
-test('generated domains translate to what was generated', () => {
+test('generated domains translate to what was generated', async () => {
   const count = fc.integer({ min: 1, max: 8 });
   const slots = fc.uniqueArray(fc.integer({ min: 16, max: 31 }), { minLength: 1 });
   const units = fc.constantFrom(...Object.entries({ b: 2 ** 30, KiB: 2 ** 20, M: 1_024, GiB: 1 }));
@@ -166,10 +166,10 @@ test('generated domains translate to what was generated', () => {
       assert.equal(disks[machine.boot_disk ?? 0]!.target, 'vda');
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 60 });
+  await fc.assert(property, { seed: 1, numRuns: 60 });
 });
 
-test('a mutated domain gives a valid machine or an ImportError', () => {
+test('a mutated domain gives a valid machine or an ImportError', async () => {
   const word = fc.oneof(
     fc.constantFrom('', '0', '3', '-1', '1e9', '9'.repeat(30), 'constructor', 'disk'),
     fc.string(),
@@ -189,5 +189,5 @@ test('a mutated domain gives a valid machine or an ImportError', () => {
       }
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });

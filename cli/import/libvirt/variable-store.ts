@@ -21,7 +21,7 @@ const valid_states = [0x3f, 0x3e];
 
 function variablesOf(store: Buffer): ReadonlyMap<string, Buffer> {
   const found = new Map<string, Buffer>();
-  for (let at = variables_at; at + header_bytes <= store.length && store.readUInt16LE(at) === 0x55aa; ) {
+  for (let at = variables_at; at + header_bytes <= store.length && store.readUInt16LE(at) === 0x55aa;) {
     const name_at = at + header_bytes;
     const data_at = name_at + store.readUInt32LE(at + 36);
     const end = data_at + store.readUInt32LE(at + 40);

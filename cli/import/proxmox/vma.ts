@@ -66,7 +66,7 @@ class Input {
 
   async take(length: number): Promise<Buffer> {
     const bytes = Buffer.allocUnsafe(length);
-    for (let filled = 0; filled < length; ) {
+    for (let filled = 0; filled < length;) {
       if (!(await this.hasMore())) throw truncated(`it ends after ${this.position + filled} bytes`);
       const copied = this.#rest.copy(bytes, filled);
       this.#rest = this.#rest.subarray(copied);

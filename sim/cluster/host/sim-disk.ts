@@ -99,7 +99,7 @@ class Inode {
 
   #write(offset: number, bytes: Uint8Array, undo: (() => void)[]): void {
     const size_before = this.size;
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const page = Math.floor((offset + done) / page_bytes);
       const from = offset + done - page * page_bytes;
       const part = bytes.subarray(done, done + page_bytes - from);

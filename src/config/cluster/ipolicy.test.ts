@@ -1,7 +1,7 @@
 /** Tests instance policies: inheritance, validation, and loading a state from before policies existed. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { GroupIPolicy, InstanceSpec, IPolicy, SpecRange } from '../model.ts';
 import { createState } from '../store/state.ts';
 import { accept, cluster, group, init, now, refuses, stateWith } from '../testing/fixtures.ts';
@@ -48,8 +48,8 @@ const setGroup = (ipolicy: GroupIPolicy) =>
   ({ type: 'group-set', time: now, uuid: group.uuid, changes: { ipolicy } }) as const;
 
 describe('inheritance', () => {
-  it('each key is the group’s, else the cluster’s, else built in; nothing is mixed within a key', () => {
-    fc.assert(
+  it('each key is the group’s, else the cluster’s, else built in; nothing is mixed within a key', async () => {
+    await fc.assert(
       fc.property(group_parts, group_parts, (ours, theirs) => {
         const filled = fillIPolicy({ ipolicy: ours, enabled_disk_templates: enabled }, { ipolicy: theirs });
         const built_in: IPolicy = { ...default_ipolicy, 'disk-templates': enabled };
@@ -199,8 +199,8 @@ describe('soundness', () => {
     refuses(state, set({ minmax: [{ ...range, min }] }), 'invalid', /is outside every minmax pair/);
   });
 
-  it('whatever is sound in its parts and fits is taken as it is; the state says the same of both ways in', () => {
-    fc.assert(
+  it('whatever is sound in its parts and fits is taken as it is; the state says the same of both ways in', async () => {
+    await fc.assert(
       fc.property(group_parts, (parts) => {
         const state = stateWith(init);
         accept(state, setGroup(parts));

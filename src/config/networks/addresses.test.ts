@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   addressText,
   addressValue,
@@ -38,9 +38,9 @@ describe('addresses', () => {
       assert.equal(addressValue(text), null, text);
   });
 
-  it('IPv6 is spelt as the URL standard has it', () => {
+  it('IPv6 is spelt as the URL standard has it', async () => {
     const group = fc.oneof(fc.constant(0), fc.nat(0xffff));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(group, { minLength: 7, maxLength: 7 }), (groups) => {
         const text = [0x2001, ...groups].map((each) => each.toString(16)).join(':');
         assert.equal(`[${addressText(addressValue(text)!)}]`, new URL(`http://[${text}]`).hostname);
@@ -58,8 +58,8 @@ describe('addresses', () => {
     assert.equal(parseRange('10.0.0.1-2001:db8::1'), null);
   });
 
-  it('sets of ranges are those of their members, in one form', () => {
-    fc.assert(
+  it('sets of ranges are those of their members, in one form', async () => {
+    await fc.assert(
       fc.property(fc.array(small, { maxLength: 6 }), fc.array(small, { maxLength: 6 }), (a, b) => {
         const both = united([...a, ...b]);
         assert.deepEqual(members(both), members([...a, ...b]));

@@ -1,7 +1,7 @@
 /** Tests the commands for networks, and how addresses are assigned to NICs. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { State } from '../api.ts';
 import type { Command } from '../commands.ts';
 import type { Nic } from '../model.ts';
@@ -228,8 +228,8 @@ describe('addresses of NICs', () => {
     network: fc.constantFrom('net1', 'net2'),
   });
 
-  it('whatever happens, no address is two NICs’, none that is reserved is drawn, and what is free is given', () => {
-    fc.assert(
+  it('whatever happens, no address is two NICs’, none that is reserved is drawn, and what is free is given', async () => {
+    await fc.assert(
       fc.property(fc.array(act, { maxLength: 60 }), (acts) => {
         const small = { gateway: '10.0.0.1' };
         const state = stateWith(

@@ -26,8 +26,7 @@ export class CommandDecodeError extends Error {
 }
 
 export type Decoded =
-  | { readonly ok: true; readonly command: Command }
-  | { readonly ok: false; readonly error: Refusal };
+  { readonly ok: true; readonly command: Command } | { readonly ok: false; readonly error: Refusal };
 
 /** Encodes a command. Throws a RangeError if it is too large for the Raft log. */
 export function encodeCommand(command: Command): Uint8Array {

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Change } from '../api.ts';
 import type { Command } from '../commands.ts';
 import {
@@ -137,8 +137,8 @@ const history = fc
   .map((commands) => [...three_nodes, submit('r0'), ...commands]);
 
 describe('any history', () => {
-  it('gives two replicas, one through bytes, the same results and hash', () => {
-    fc.assert(
+  it('gives two replicas, one through bytes, the same results and hash', async () => {
+    await fc.assert(
       fc.property(history, (commands) => {
         const [a, b] = [createState(), createState()];
         for (const one of commands) {
@@ -152,8 +152,8 @@ describe('any history', () => {
     );
   });
 
-  it('keeps the hash that loading everything anew would give, and says all that changed', () => {
-    fc.assert(
+  it('keeps the hash that loading everything anew would give, and says all that changed', async () => {
+    await fc.assert(
       fc.property(history, (commands) => {
         const state = createState();
         const copy = new Map<string, Change>();
@@ -180,8 +180,8 @@ describe('any history', () => {
     );
   });
 
-  it('hashes alike however seldom it is asked', () => {
-    fc.assert(
+  it('hashes alike however seldom it is asked', async () => {
+    await fc.assert(
       fc.property(history, fc.array(fc.boolean(), { minLength: 1, maxLength: 7 }), (commands, asked) => {
         const often = createState();
         const seldom = createState();
@@ -197,8 +197,8 @@ describe('any history', () => {
     );
   });
 
-  it('leaves the rules standing', () => {
-    fc.assert(
+  it('leaves the rules standing', async () => {
+    await fc.assert(
       fc.property(history, (commands) => {
         const state = createState();
         const members = new Map<number, string>();
@@ -372,7 +372,7 @@ describe('bad commands', () => {
     );
   });
 
-  it('never throws on any bytes, nor on a command with some of its bytes changed', () => {
+  it('never throws on any bytes, nor on a command with some of its bytes changed', async () => {
     const valid = [init, ...three_nodes, ...running, instanceAdd('a', 'sharedfile')].map(encodeCommand);
     const changed = fc
       .tuple(
@@ -384,7 +384,7 @@ describe('bad commands', () => {
         for (const [at, byte] of edits) copy[at % copy.length] = byte;
         return copy;
       });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 200 }), changed), (bytes) => {
         const outcome = tryDecodeCommand(bytes);
         if (!outcome.ok) return;

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Configuration, MemberChange } from '../types.ts';
 import { configurationOf, decodeConfiguration, encodeConfiguration } from './configuration.ts';
 import { type ChangeResult, enterJoint, leaveJoint, planChange, simpleChange } from './membership.ts';
@@ -73,8 +73,8 @@ const change = fc.record({
   id: fc.integer({ min: 1, max: 6 }),
 }) satisfies fc.Arbitrary<MemberChange>;
 
-test('a joint change gives the same result as a simple one, and no member is both voter and learner', () => {
-  fc.assert(
+test('a joint change gives the same result as a simple one, and no member is both voter and learner', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(change, { maxLength: 3 }), { maxLength: 6 }), (rounds) => {
       let at = configurationOf([1, 2, 3], [4]);
       for (const round of rounds) {

@@ -1,7 +1,7 @@
 /** Compares the quorum calculations with simple counting (Ongaro's Raft thesis, sections 3.6 and 4.3). */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { MemberId } from '../types.ts';
 import { majorityReached, majorityVote, quorumReached, quorumVote } from './quorum.ts';
 
@@ -19,8 +19,8 @@ function counted(voters: readonly MemberId[], of: Record<string, number>): numbe
   return 0;
 }
 
-test('the index of a majority is the one found by counting', () => {
-  fc.assert(
+test('the index of a majority is the one found by counting', async () => {
+  await fc.assert(
     fc.property(ids, indexes, (voters, of) => {
       assert.equal(
         majorityReached(voters, (id) => of[id]),
@@ -31,8 +31,8 @@ test('the index of a majority is the one found by counting', () => {
   );
 });
 
-test('the index of a joint quorum is the lower of the indexes of its two halves', () => {
-  fc.assert(
+test('the index of a joint quorum is the lower of the indexes of its two halves', async () => {
+  await fc.assert(
     fc.property(ids, ids, indexes, (a, b, of) => {
       const reached = (id: MemberId): number | undefined => of[id];
       const joint = quorumReached({ voters: a, voters_outgoing: b }, reached);
@@ -45,8 +45,8 @@ test('the index of a joint quorum is the lower of the indexes of its two halves'
   );
 });
 
-test('the commit index does not change when a lower index falls', () => {
-  fc.assert(
+test('the commit index does not change when a lower index falls', async () => {
+  await fc.assert(
     fc.property(ids, ids, indexes, (a, b, of) => {
       const halves = { voters: a, voters_outgoing: b };
       const committed = quorumReached(halves, (id) => of[id]);
@@ -57,8 +57,8 @@ test('the commit index does not change when a lower index falls', () => {
   );
 });
 
-test('a vote is won by a majority, and a joint vote only by majorities of both halves', () => {
-  fc.assert(
+test('a vote is won by a majority, and a joint vote only by majorities of both halves', async () => {
+  await fc.assert(
     fc.property(ids, ids, votes, (a, b, of) => {
       const vote = (id: MemberId): boolean | undefined => of[id];
       const granted = a.filter((id) => of[id] === true).length;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { branchesBelow, max_depth, nextTree, type RelayTree, root, type TreeView } from './relay-tree.ts';
 
 const none: RelayTree = new Map();
@@ -100,7 +100,7 @@ test('when one of a thousand learners dies, only learners below it move', () => 
   }
 });
 
-test('after any changes, the tree is valid and stable, and has every learner that fits', () => {
+test('after any changes, the tree is valid and stable, and has every learner that fits', async () => {
   const step = fc.record({
     gone: fc.uniqueArray(fc.integer({ min: 1, max: 60 }), { maxLength: 20 }),
     behind: fc.uniqueArray(fc.integer({ min: 1, max: 60 }), { maxLength: 6 }),
@@ -108,7 +108,7 @@ test('after any changes, the tree is valid and stable, and has every learner tha
       maxLength: 6,
     }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 4, max: 16 }),
       fc.array(step, { minLength: 1, maxLength: 6 }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { diskError, MemoryDisk } from '../testing/memory-disk.ts';
 import type { Configuration, Entry, HardState, LogStore, SnapshotMeta } from '../types.ts';
 import { LogExistsError, LogMissingError } from './log-errors.ts';
@@ -402,7 +402,7 @@ test('a crash at a random point of random operations loses nothing acknowledged'
   );
   const shares = fc.array(fc.constantFrom(0, 0.1, 0.5, 0.9, 1), { minLength: 1, maxLength: 12 });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(step, { maxLength: 25 }),
       fc.integer({ min: 1, max: 200 }),
       shares,

@@ -57,7 +57,7 @@ function segmentWith(
 /** Splits a byte range at the sector boundaries. Each piece reaches the disk completely or not at all. */
 function pieces(start: number, end: number): readonly (readonly [number, number])[] {
   const found: [number, number][] = [];
-  for (let from = start; from < end; ) {
+  for (let from = start; from < end;) {
     const to = Math.min(end, (Math.floor(from / sector_bytes) + 1) * sector_bytes);
     found.push([from, to]);
     from = to;

@@ -305,7 +305,7 @@ function isWholeUpTo(file: Buffer, start: number, bad: number, batch: number): b
 /** Counts the sectors in which `bytes` has only zeros. `offset` is the position of `bytes` in the file. */
 function blankSectors(bytes: Uint8Array, offset: number): number {
   let blank = 0;
-  for (let from = 0; from < bytes.length; ) {
+  for (let from = 0; from < bytes.length;) {
     const to = Math.min(sectorStart(offset + from) + sector_bytes - offset, bytes.length);
     while (from < to && bytes[from] === 0) from += 1;
     if (from === to) blank += 1;

@@ -7,16 +7,7 @@
 import type { LogDisk, LogFile } from '../types.ts';
 
 export type DiskOperation =
-  | 'list'
-  | 'read'
-  | 'open'
-  | 'rename'
-  | 'remove'
-  | 'sync-directory'
-  | 'write'
-  | 'truncate'
-  | 'sync'
-  | 'close';
+  'list' | 'read' | 'open' | 'rename' | 'remove' | 'sync-directory' | 'write' | 'truncate' | 'sync' | 'close';
 
 export interface DiskFaults {
   /**

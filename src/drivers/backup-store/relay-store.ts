@@ -68,7 +68,7 @@ async function* piecesOf(socket: Socket): AsyncGenerator<Buffer> {
 export function createRelayStore(remote: RemoteDirectory): BackupStore {
   async function* download(folder: string, name: string): AsyncGenerator<Uint8Array> {
     const ahead: Promise<Uint8Array>[] = [];
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       for (; ahead.length < pieces_in_flight; offset += piece_bytes)
         ahead.push(forLater(remote.readPiece(folder, name, offset, piece_bytes)));
       const piece = await ahead.shift()!;

@@ -30,7 +30,7 @@ async function* fileChunks(path: string): AsyncGenerator<Uint8Array> {
   // Open without blocking, because the file may have been replaced by a pipe since it was checked.
   const file = await filesFor(path).open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const bytes = await file.read(piece_bytes, at);
       if (bytes.length === 0) return;
       at += bytes.length;
@@ -108,7 +108,7 @@ export async function* inPieces({ offset, size_bytes, chunks }: Source): Pieces 
   let filled = 0;
   let next = offset;
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const part = chunk.subarray(at, at + piece_bytes - filled);
       piece.set(part, filled);
       at += part.length;

@@ -96,7 +96,7 @@ export class DiskReader {
   async read(into: Buffer, offset: number): Promise<void> {
     if (!this.#is_view) return await this.#connection.read(into, offset);
     const reads: Promise<void>[] = [];
-    for (let at = 0; at < into.length; ) {
+    for (let at = 0; at < into.length;) {
       const end = at + cluster_bytes - ((offset + at) % cluster_bytes);
       reads.push(this.#connection.read(into.subarray(at, end), offset + at));
       at = end;

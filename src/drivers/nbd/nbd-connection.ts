@@ -125,7 +125,7 @@ export class NbdConnection {
     const buffer = Buffer.allocUnsafeSlow(receive_bytes);
     const callback = (length: number): boolean => {
       try {
-        for (let at = 0; at < length; ) {
+        for (let at = 0; at < length;) {
           const copied = buffer.copy(wanted, 0, at, length);
           at += copied;
           wanted = copied < wanted.length ? wanted.subarray(copied) : (session.next().value as Buffer);

@@ -75,7 +75,7 @@ function createFiles(directory: string, { lookup_ms, work_ms }: Timeouts) {
       },
       async write(bytes, offset) {
         noteData(bytes.byteLength);
-        for (let done = 0; done < bytes.byteLength; )
+        for (let done = 0; done < bytes.byteLength;)
           done += await bound('write', work_ms)(id, bytes.subarray(done), offset + done);
       },
       hash: (length, offset, block_bytes) => bound('hash', work_ms)(id, length, offset, block_bytes),
@@ -84,7 +84,7 @@ function createFiles(directory: string, { lookup_ms, work_ms }: Timeouts) {
         return { ...found, write: (to, part, at) => to.writeChunk(id, slot, part, at) };
       },
       async writeChunk(source, slot, part, offset) {
-        for (let done = 0; done < part.length; ) {
+        for (let done = 0; done < part.length;) {
           const rest = { offset: part.offset + done, length: part.length - done };
           done += await bound('writeChunk', work_ms)(id, source, slot, rest, offset + done);
         }

@@ -120,7 +120,7 @@ class Channel implements ReadChannel {
   }
 
   #receive(bytes: Buffer): boolean {
-    for (let at = 0; at < bytes.length && this.is_open; ) {
+    for (let at = 0; at < bytes.length && this.is_open;) {
       const copied = bytes.copy(this.#into, this.#filled, at);
       at += copied;
       this.#filled += copied;

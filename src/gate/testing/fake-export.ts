@@ -101,7 +101,7 @@ export class FakeExport {
     return (chunk) => {
       // Headers are scanned one byte at a time. That is slow but simple, because each request then ends at
       // the end of a piece.
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const step = scanner.inData && last !== null ? last.length - lengthOf(data) : 1;
         const piece = chunk.subarray(at, at + step);
         const was_in_data = scanner.inData;

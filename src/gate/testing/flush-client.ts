@@ -25,7 +25,7 @@ export class FlushClient {
   static async open(t: TestContext, path: string, name: string): Promise<FlushClient> {
     const socket = connect(path).on('error', () => undefined);
     t.after(() => socket.destroy());
-    for (const handshake = new ClientHandshake(name); ; ) {
+    for (const handshake = new ClientHandshake(name); ;) {
       const { send, size_bytes } = handshake.push(await nextChunk(socket));
       socket.write(send);
       if (size_bytes !== null) return new FlushClient(socket);

@@ -105,7 +105,7 @@ export class NbdClient {
   }
 
   #takeReplies(bytes: Buffer): Buffer {
-    for (let rest = bytes; ; ) {
+    for (let rest = bytes; ;) {
       if (rest.length < 16) return rest;
       const handle = rest.readBigUInt64BE(8);
       const open = this.#open.get(handle);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { LockRequest } from '../../config/model.ts';
 import { createLockTable, max_overtakes, mergeLocks } from './locks.ts';
 
@@ -91,7 +91,7 @@ test('requests for the same lock are merged, and the exclusive one wins', () => 
   assert.deepEqual(mergeLocks([shared('b'), exclusive('a'), shared('a')]), [exclusive('a'), shared('b')]);
 });
 
-test('with random jobs, an exclusive lock never has a second holder, and every job is served', () => {
+test('with random jobs, an exclusive lock never has a second holder, and every job is served', async () => {
   const request = fc.record({
     name: fc.constantFrom('cluster', 'node/a', 'node/b', 'instance/x'),
     exclusive: fc.boolean(),
@@ -101,7 +101,7 @@ test('with random jobs, an exclusive lock never has a second holder, and every j
     locks: fc.array(request, { minLength: 1, maxLength: 3 }),
     release: fc.nat(5),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(job, { minLength: 1, maxLength: 40 }),
       fc.integer({ min: 1, max: 5 }),

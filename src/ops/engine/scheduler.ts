@@ -82,7 +82,7 @@ export function createScheduler(
     const most_repairs = cluster?.ha.max_repairs ?? repair_slots;
     const apart = (id: number): boolean => waiting.jobs.get(id)!.repair;
     const isUrgent = (id: number): boolean => waiting.jobs.get(id)!.urgent;
-    for (let again = true; again; ) {
+    for (let again = true; again;) {
       again = false;
       // Urgent repairs are counted separately. Repairs such as resyncs and migrations take long, and must not
       // use up the slots for guests that are down.

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { default_ipolicy } from '../../config/cluster/ipolicy.ts';
 import type { GroupIPolicy, InstanceSpec, OpInput } from '../../config/model.ts';
 import { createFakeWorld, type FakeWorld, leftovers } from '../testing/fake-world.ts';
@@ -55,10 +55,10 @@ test('an instance must fit one of several minmax pairs, or the closest pair is r
   ]);
 });
 
-test('any value within a minmax pair passes, and any value outside is reported with the limit', () => {
+test('any value within a minmax pair passes, and any value outside is reported with the limit', async () => {
   const names: readonly (keyof InstanceSpec)[] = ['memory-size', 'cpu-count', 'nic-count', 'spindle-use'];
   const fields = ['memory_mib', 'vcpus', 'nic_count', 'spindle_use'] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat(3),
       fc.integer({ min: 1, max: 1_000 }),

@@ -25,7 +25,7 @@ export const ended = (world: FakeWorld, id: number): boolean => {
  * Throws after `most_ms` of fake time.
  */
 export async function settle(world: FakeWorld, done: () => boolean, most_ms = 300_000): Promise<void> {
-  for (let passed_ms = 0; passed_ms <= most_ms; ) {
+  for (let passed_ms = 0; passed_ms <= most_ms;) {
     for (let turn = 0; turn < 20; turn++) {
       if (done()) return;
       await new Promise((resolve) => setImmediate(resolve));

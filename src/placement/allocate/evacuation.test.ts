@@ -1,7 +1,7 @@
 /** Tests that undoing trial moves restores the placement table exactly. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generateCluster } from '../../../bench/placement/generate.ts';
 import { buildTable } from '../model/table.ts';
 import { compileRules, type PlacementRules } from '../rules/rules.ts';
@@ -23,9 +23,9 @@ function stateOf({ table, rules, primaries, secondaries, steps }: Trial): object
 }
 
 describe('clearing nodes on trial', () => {
-  it('undone, it never was', () => {
+  it('undone, it never was', async () => {
     const kinds = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(1_000), moves, (seed, steps) => {
         const generated = generateCluster({
           nodes: 8,

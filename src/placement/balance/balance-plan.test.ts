@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import { clusterScore } from '../model/score.ts';
 import { buildTable } from '../model/table.ts';
@@ -138,8 +138,8 @@ describe('balance plan', () => {
     assert.deepEqual(balancePlan(lopsided(kept), ask()).groups[0]!.moves, []);
   });
 
-  it('ends with the score that the cluster has then, and leaves its input as it was', () => {
-    fc.assert(
+  it('ends with the score that the cluster has then, and leaves its input as it was', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 2 }), { maxLength: 8 }), (homes) => {
         const nodes = ['a', 'b', 'c'].map((name) => node(name));
         const before = cluster(

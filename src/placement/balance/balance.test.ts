@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generateCluster } from '../../../bench/placement/generate.ts';
 import type { PlacementCluster } from '../model/cluster.ts';
 import {
@@ -146,9 +146,9 @@ function movable(table: Table, nodes: readonly number[]): readonly number[] {
 }
 
 describe('findMove', () => {
-  it('finds the move that trying everything finds, and rules out no instance wrongly', () => {
+  it('finds the move that trying everything finds, and rules out no instance wrongly', async () => {
     let found = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         cluster_requests,
         rules_arbitrary,
@@ -218,8 +218,8 @@ function planOf(cluster: PlacementCluster, changes: Partial<BalanceOptions> = {}
 }
 
 describe('balance', () => {
-  it('lowers the score with every step, by as much as it has to', () => {
-    fc.assert(
+  it('lowers the score with every step, by as much as it has to', async () => {
+    await fc.assert(
       fc.property(cluster_requests, (request) => {
         const table = buildTable(generateCluster(request));
         const nodes = nodesOfGroup(table, 0);
@@ -235,8 +235,8 @@ describe('balance', () => {
     );
   });
 
-  it('makes plans that keep the hard limits at every step, and never writes to the cluster', () => {
-    fc.assert(
+  it('makes plans that keep the hard limits at every step, and never writes to the cluster', async () => {
+    await fc.assert(
       fc.property(cluster_requests, fc.boolean(), (request, ignore_soft_errors) => {
         const cluster = frozen(generateCluster(request));
         const table = buildTable(cluster);

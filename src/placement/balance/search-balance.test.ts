@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generateCluster } from '../../../bench/placement/generate.ts';
 import { unbalancedRequests } from '../../../bench/placement/unbalanced.ts';
 import type { PlacementCluster } from '../model/cluster.ts';
@@ -99,9 +99,9 @@ const changes_arbitrary: fc.Arbitrary<Partial<BalanceOptions>> = fc.record({
 });
 
 describe('searchBalance', () => {
-  it('makes plans whose every step is allowed where it is made, that end no worse than the greedy one', () => {
+  it('makes plans whose every step is allowed where it is made, that end no worse than the greedy one', async () => {
     let beyond = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(cluster_requests, changes_arbitrary, fc.nat(), (request, changes, seed) => {
         const cluster = frozen(generateCluster(request));
         const options = { ...default_balance, ...changes };
@@ -136,9 +136,9 @@ describe('searchBalance', () => {
     assert.ok(beyond > 12, `${beyond} plans were better than greedy's`);
   });
 
-  it('keeps the rules by tags at every step, and counts what is broken', () => {
+  it('keeps the rules by tags at every step, and counts what is broken', async () => {
     let steps = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(cluster_requests, tag_requests, (request, tags) => {
         const cluster = withRuleTags(generateCluster(request), tags);
         const rules = rulesOrNull(cluster);

@@ -35,7 +35,7 @@ export function shortenPlan(
     undoTo(table, start);
     return done;
   };
-  for (let at = 0; at < stops.length; ) {
+  for (let at = 0; at < stops.length;) {
     const stop = stops[at]!;
     const next = stops.findIndex(({ instance }, later) => later > at && instance === stop.instance);
     if (next > 0 && tries < max_attempts) {

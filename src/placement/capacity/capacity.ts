@@ -193,7 +193,7 @@ function fillUp(placing: Placing, wanted: Wanted, options: CapacityOptions, most
     return { failures: extend(trail, unchecked, most), solutions: trail.solutions };
   }
   let limit = most;
-  for (let long = true; ; ) {
+  for (let long = true; ;) {
     const run = long ? longRun(placing, wanted) : short_run;
     const start = trail.solutions.length;
     const failures = extend(trail, unchecked, limit === null ? run : Math.min(run, limit));

@@ -1,7 +1,7 @@
 /** Tests Ganeti's text format for clusters: parsing, error messages, and reading back what was written. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type ClusterRequest, generateCluster } from '../../../bench/placement/generate.ts';
 import { default_policy } from '../model/default-policy.ts';
 import { InputError } from './input-error.ts';
@@ -223,8 +223,8 @@ describe('formatTextCluster', () => {
     assert.equal(formatTextCluster(parseTextCluster(text({}))), text({}));
   });
 
-  it('writes any cluster so that the same one is read', () => {
-    fc.assert(
+  it('writes any cluster so that the same one is read', async () => {
+    await fc.assert(
       fc.property(requests, (request) => {
         if (request.nodes < 2) return;
         const written = formatTextCluster(generateCluster(request));

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type Colouring,
   cliqueBound,
@@ -122,7 +122,7 @@ describe('graph colouring', () => {
     assert.ok(cliqueBound(graph) <= colourCount(fewer));
   });
 
-  it('holds for any graph', () => {
+  it('holds for any graph', async () => {
     const graphs = fc
       .integer({ min: 1, max: 24 })
       .chain((size) =>
@@ -131,7 +131,7 @@ describe('graph colouring', () => {
           fc.array(fc.tuple(fc.nat(size - 1), fc.nat(size - 1)), { maxLength: 120 }),
         ),
       );
-    fc.assert(
+    await fc.assert(
       fc.property(graphs, ([size, pairs]) => {
         const graph = undirected(size, pairs);
         const bound = cliqueBound(graph);

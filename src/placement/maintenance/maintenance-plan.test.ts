@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generateCluster } from '../../../bench/placement/generate.ts';
 import type { DiskTemplate, PlacementCluster } from '../model/cluster.ts';
 import { clusterScore } from '../model/score.ts';
@@ -470,7 +470,7 @@ describe('a maintenance plan', () => {
 });
 
 describe('for any cluster', () => {
-  it('nothing runs on a node that is rebooted, and all is back in the end', () => {
+  it('nothing runs on a node that is rebooted, and all is back in the end', async () => {
     const shapes = fc.record({
       nodes: fc.integer({ min: 2, max: 10 }),
       instances: fc.integer({ min: 0, max: 40 }),
@@ -487,7 +487,7 @@ describe('for any cluster', () => {
       full_evacuation: fc.boolean(),
     });
     let planned = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(shapes, options, (shape, changes) => {
         const cluster = generateCluster(shape);
         const before = structuredClone(cluster);

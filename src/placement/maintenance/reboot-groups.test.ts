@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generateCluster } from '../../../bench/placement/generate.ts';
 import type { DiskTemplate, PlacementCluster } from '../model/cluster.ts';
 import { buildTable } from '../model/table.ts';
@@ -343,9 +343,9 @@ const any_options = fc.record({
 });
 
 describe('for any cluster', () => {
-  it('groups are sound, the same every time, and nothing is changed by looking for them', () => {
+  it('groups are sound, the same every time, and nothing is changed by looking for them', async () => {
     let found = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(shapes, any_options, (shape, changes) => {
         const cluster = drawn(shape);
         const before = structuredClone(cluster);
@@ -362,9 +362,9 @@ describe('for any cluster', () => {
     assert.ok(found > 100, `only ${found} clusters had any groups`);
   });
 
-  it('nothing is broken while a group is away that was not broken before', () => {
+  it('nothing is broken while a group is away that was not broken before', async () => {
     let moved = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(shapes, fc.integer({ min: 2, max: 5 }), (shape, labels) => {
         const untagged = drawn(shape);
         const cluster: PlacementCluster = {

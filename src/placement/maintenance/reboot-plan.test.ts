@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import type { PlacementView, Refusal } from '../placement-ask.ts';
 import { cluster, instance, node } from '../testing/allocation.ts';
@@ -143,13 +143,13 @@ describe('reboot plan', () => {
     assert.equal(groupsOf(plan(viewOf(stopped))).split(' ').length, 2, 'what is stopped needs no room');
   });
 
-  it('reboots each host asked for once, in no larger groups than asked for', () => {
+  it('reboots each host asked for once, in no larger groups than asked for', async () => {
     const draw = fc.record({
       homes: fc.array(fc.integer({ min: 0, max: 3 }), { maxLength: 8 }),
       wanted: fc.subarray([0, 1, 2, 3], { minLength: 1 }),
       at_once: fc.integer({ min: 1, max: 4 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(draw, ({ homes, wanted, at_once }) => {
         const of = cluster(
           four,

@@ -9,16 +9,7 @@
 
 /** Ganeti's disk templates, by name. */
 export type DiskTemplate =
-  | 'diskless'
-  | 'file'
-  | 'sharedfile'
-  | 'plain'
-  | 'blockdev'
-  | 'drbd'
-  | 'rbd'
-  | 'ext'
-  | 'gluster'
-  | 'mirror';
+  'diskless' | 'file' | 'sharedfile' | 'plain' | 'blockdev' | 'drbd' | 'rbd' | 'ext' | 'gluster' | 'mirror';
 
 /**
  * How a disk template makes an instance's data available on other nodes, which determines how the instance

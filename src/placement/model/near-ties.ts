@@ -31,7 +31,7 @@ export function* ascending(
   const rest = Array.from({ length: scores.length }, (_, index) => index)
     .filter((index) => !taken.has(index))
     .sort((a, b) => scores[a]! - scores[b]! || a - b);
-  for (let at = 0; at < rest.length; ) {
+  for (let at = 0; at < rest.length;) {
     const least = scores[rest[at]!]!;
     let end = at + 1;
     while (end < rest.length && isNear(least, scores[rest[end]!]!)) end += 1;

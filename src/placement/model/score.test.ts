@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generateCluster } from '../../../bench/placement/generate.ts';
 import { instancesOn, nodesOfGroup } from '../balance/balance.ts';
 import { cluster_requests } from '../testing/requests.ts';
@@ -186,9 +186,9 @@ function draw(table: Table, nodes: readonly number[], random: () => number): Dra
 }
 
 describe('RunningScore', () => {
-  it('agrees with the long way after any moves, told only of the nodes that change', () => {
+  it('agrees with the long way after any moves, told only of the nodes that change', async () => {
     let moves = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(cluster_requests, (request) => {
         const table = buildTable(generateCluster(request));
         const group = nodesOfGroup(table, 0);

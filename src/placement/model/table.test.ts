@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generateCluster } from '../../../bench/placement/generate.ts';
 import { cluster_requests, frozen } from '../testing/requests.ts';
 import { type SmallCluster, smallCluster } from '../testing/small-cluster.ts';
@@ -196,8 +196,8 @@ describe('buildTable', () => {
     assert.deepEqual([...table.offline], [0, 1, 1, 1, 1]);
   });
 
-  it('never writes to the cluster', () => {
-    fc.assert(
+  it('never writes to the cluster', async () => {
+    await fc.assert(
       fc.property(cluster_requests, (request) => {
         const cluster = frozen(generateCluster(request));
         const table = buildTable(cluster);
@@ -425,9 +425,9 @@ describe('undoTo', () => {
     assert.deepEqual(snapshot(table), before);
   });
 
-  it('takes back any sequence of moves, to the last bit', () => {
+  it('takes back any sequence of moves, to the last bit', async () => {
     let made = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(cluster_requests, (request) => {
         const table = buildTable(generateCluster(request));
         made += moveAbout(table, 1, 10);
@@ -443,8 +443,8 @@ describe('undoTo', () => {
     assert.ok(made > 200, `${made} moves were possible`);
   });
 
-  it('leaves figures that a table built anew would have', () => {
-    fc.assert(
+  it('leaves figures that a table built anew would have', async () => {
+    await fc.assert(
       fc.property(cluster_requests, (request) => {
         const cluster = generateCluster(request);
         const table = buildTable(cluster);

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generateCluster } from '../../../bench/placement/generate.ts';
 import { buildTable } from '../model/table.ts';
 import { cluster, instance, node } from '../testing/allocation.ts';
@@ -23,9 +23,9 @@ function open(of: Parameters<typeof buildTable>[0], loss: { nodes: number } | { 
 }
 
 describe('sums over a loss', () => {
-  it('never promise a place that is not found when it is played through', () => {
+  it('never promise a place that is not found when it is played through', async () => {
     const told = { fits: 0, plays: 0, ruled: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(cluster_requests, tag_requests, losses, (request, tags, loss) => {
         // The cluster is full enough for both verdicts, and has few of the features that only the simulation
         // can judge.

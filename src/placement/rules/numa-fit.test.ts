@@ -1,7 +1,7 @@
 /** Placement on nodes with two NUMA nodes, through the same call that the leader makes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { answerAsk } from '../answer-ask.ts';
 import type { PlacementInstance, PlacementNuma } from '../model/cluster.ts';
 import { type SmallCluster, smallCluster } from '../testing/small-cluster.ts';
@@ -140,7 +140,7 @@ test('the tags of a group apply to the instances on its nodes only', () => {
   );
 });
 
-test('property: after any moves, the running penalty is that of the same cluster read afresh', () => {
+test('property: after any moves, the running penalty is that of the same cluster read afresh', async () => {
   const nodes = [
     ['n1', host({ guests: ['uuid-i0'] })],
     ['n2', host({ memory_mib: 3000 })],
@@ -151,7 +151,7 @@ test('property: after any moves, the running penalty is that of the same cluster
     tags: fc.constantFrom([], cpu, both, whole),
   });
   const moves = fc.array(fc.tuple(fc.nat(3), fc.nat(1)));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(size, { minLength: 4, maxLength: 4 }), moves, (sizes, steps) => {
       const where = sizes.map(() => 0);
       const now = () =>

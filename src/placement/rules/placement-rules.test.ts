@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generateCluster } from '../../../bench/placement/generate.ts';
 import { runAllocator } from '../allocate/allocator.ts';
 import { evacuate } from '../allocate/evacuate.ts';
@@ -43,9 +43,9 @@ function tableOf(cluster: Parameters<typeof buildTable>[0]): Table {
 }
 
 describe('rules by tags', () => {
-  it('are in a score that follows any moves, to the bit, and back', () => {
+  it('are in a score that follows any moves, to the bit, and back', async () => {
     let moves = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(ruled, random_moves, (cluster, tried) => {
         const table = tableOf(cluster);
         const nodes = nodesOfGroup(table, 0);
@@ -76,9 +76,9 @@ describe('rules by tags', () => {
     assert.ok(moves > 100, `${moves} moves were made`);
   });
 
-  it('are kept by every step of balancing, and by the steps of a set in any order', () => {
+  it('are kept by every step of balancing, and by the steps of a set in any order', async () => {
     let steps = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(ruled, (cluster) => {
         const table = tableOf(cluster);
         const before = allBreaches(rulesNow(cluster, table));
@@ -102,11 +102,11 @@ describe('rules by tags', () => {
     assert.ok(steps > 100, `${steps} steps were made`);
   });
 
-  it('are kept by evacuation, where those that are bound to each other leave together', () => {
+  it('are kept by evacuation, where those that are bound to each other leave together', async () => {
     let moved = 0;
     let together = 0;
     const modes: readonly EvacuationMode[] = ['primary-only', 'secondary-only', 'all'];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(ruled, bound_together),
         fc.nat(),
@@ -143,9 +143,9 @@ describe('rules by tags', () => {
     assert.ok(moved > 100 && together > 0, `${moved} left, ${together} of them in company`);
   });
 
-  it('are kept by allocation, by relocation and by a change of group', () => {
+  it('are kept by allocation, by relocation and by a change of group', async () => {
     let placed = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(ruled, tag_requests, fc.boolean(), (cluster, tags, mirrored) => {
         const names = ['x1', 'x2', 'x3', 'x4'];
         const fresh = names.map((name) =>
@@ -193,8 +193,8 @@ describe('rules by tags', () => {
     assert.ok(placed > 50, `${placed} were placed`);
   });
 
-  it('are kept by what measures how much more there is room for', () => {
-    fc.assert(
+  it('are kept by what measures how much more there is room for', async () => {
+    await fc.assert(
       fc.property(ruled, fc.constantFrom('drbd', 'ext'), (cluster, template) => {
         const before = allBreaches(rulesNow(cluster, tableOf(cluster)));
         const found = measureCapacity(tableOf(cluster), { template, accept_existing: true, limit: 6 });

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import { default_policy } from '../model/default-policy.ts';
 import { type SmallCluster, smallCluster } from '../testing/small-cluster.ts';
@@ -803,8 +803,8 @@ function brokenPairsOf(
 }
 
 describe('for any rules and moves', () => {
-  it('answers are those of rules built anew', () => {
-    fc.assert(
+  it('answers are those of rules built anew', async () => {
+    await fc.assert(
       fc.property(clusters, moves, (cluster, steps) => {
         const rules = rulesOf(cluster);
         const start = copyRules(rules);
@@ -836,8 +836,8 @@ describe('for any rules and moves', () => {
     );
   });
 
-  it('counts as one would by hand, and says what it counts', () => {
-    fc.assert(
+  it('counts as one would by hand, and says what it counts', async () => {
+    await fc.assert(
       fc.property(clusters, moves, (cluster, steps) => {
         const rules = rulesOf(cluster);
         for (const [which, where] of steps) {

@@ -2,7 +2,7 @@
  * Parameters for generating clusters in property tests. They cover every feature, and keep the clusters small
  * enough for thousands of moves.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ClusterRequest } from '../../../bench/placement/generate.ts';
 
 /**

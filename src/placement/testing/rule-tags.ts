@@ -2,7 +2,7 @@
  * Test helpers that add random placement rule tags to generated clusters. They also find violations by
  * compiling the rules afresh, so that the check shares no state with the search under test.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import { randomFrom } from '../model/random.ts';
 import type { Table } from '../model/table.ts';

@@ -28,7 +28,7 @@ export const launcherOf = (root: string): string =>
 function signedOnlyBy(shim: Buffer, authority: string): Buffer {
   const table_entry = shim.readUInt32LE(0x3c) + 168;
   const start = shim.readUInt32LE(table_entry);
-  for (let at = start; at < shim.length; ) {
+  for (let at = start; at < shim.length;) {
     const signature = shim.subarray(at, at + Math.ceil(shim.readUInt32LE(at) / 8) * 8);
     at += signature.length;
     if (!signature.includes(authority)) continue;

@@ -31,7 +31,7 @@ export async function* readBlocks(chunks: AsyncIterable<Buffer>): AsyncGenerator
   let frame = Buffer.allocUnsafe(frame_bytes);
   let filled = 0;
   for await (const chunk of chunks)
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const copied = chunk.copy(frame, filled, at);
       at += copied;
       filled += copied;

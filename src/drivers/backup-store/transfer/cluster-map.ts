@@ -46,7 +46,7 @@ export class ClusterMap {
   /** The ranges that have this state, in order, none longer than `most_bytes`. */
   *extents(state: ClusterState, most_bytes: number): Generator<Extent> {
     const most = most_bytes / cluster_bytes;
-    for (let first = 0; first < this.clusters; ) {
+    for (let first = 0; first < this.clusters;) {
       let end = first;
       while (end < this.clusters && end - first < most && this.get(end) === state) end++;
       if (end > first) yield { offset: first * cluster_bytes, length: (end - first) * cluster_bytes };

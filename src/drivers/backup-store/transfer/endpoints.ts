@@ -70,7 +70,7 @@ export async function openSource(endpoint: Endpoint): Promise<Source> {
   let rest: Buffer = Buffer.alloc(0);
   return {
     async read(into) {
-      for (let filled = 0; filled < into.length; ) {
+      for (let filled = 0; filled < into.length;) {
         if (rest.length === 0) {
           const next = await chunks.next();
           if (next.done) return filled;

@@ -64,7 +64,7 @@ export async function openFileSink(path: string): Promise<Sink> {
   let position = 0;
   return {
     async write(bytes) {
-      for (let done = 0; done < bytes.length; ) {
+      for (let done = 0; done < bytes.length;) {
         const { bytesWritten } = await preferDirect(isShared(bytes) ? direct : null, cached, (file) =>
           file.write(bytes, done, bytes.length - done, position),
         );

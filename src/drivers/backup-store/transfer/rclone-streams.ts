@@ -101,7 +101,7 @@ export async function startUpload(
  */
 export async function* download(from: RcloneEndpoint): AsyncGenerator<Buffer> {
   let pauseAfter = retryPauses(from.timeout_s);
-  for (let offset = 0, empty = 0; ; ) {
+  for (let offset = 0, empty = 0; ;) {
     const { output, ended } = start(from, ['cat', `--offset=${offset}`, from.remote]);
     const begun = offset;
     for await (const chunk of output as AsyncIterable<Buffer>) {

@@ -1,7 +1,7 @@
 /** Returns a fake NBD export that serves `disk` from memory. It accepts requests in pieces of any size. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { block_bytes, ChecksumClient, ChecksumServer } from './checksums.ts';
 import { MessageTap } from './message-tap.ts';
 import { command, request_header_bytes, requestPayload } from './nbd-wire.ts';
@@ -20,7 +20,7 @@ function exportOf(disk: Buffer): MessageTap {
   }));
 }
 
-test('each of several concurrent writes is answered once, and only after its data is stored', () => {
+test('each of several concurrent writes is answered once, and only after its data is stored', async () => {
   const write = fc.record({
     length: fc.constantFrom(512, block_bytes - 512, block_bytes, 11 * block_bytes + 512),
     changed: fc.array(fc.nat(11)),
@@ -48,7 +48,7 @@ test('each of several concurrent writes is answered once, and only after its dat
     for (const piece of chunks(Buffer.concat(asked.map(request)), there)) send([piece]);
     assert.deepEqual(answered.sort(), [...asked.keys()]);
   });
-  fc.assert(holds, { numRuns: 60 });
+  await fc.assert(holds, { numRuns: 60 });
 });
 
 test('zeros may become holes on the secondary, and keep their other flags', () => {

@@ -202,7 +202,7 @@ function split(pieces: readonly Buffer[], header_bytes: number): Blocks {
   const parts: Buffer[][] = [[]];
   let missing_bytes = header_bytes;
   for (const piece of pieces) {
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       if (missing_bytes === 0) {
         parts.push([]);
         missing_bytes = block_bytes;

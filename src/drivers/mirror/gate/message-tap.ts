@@ -53,7 +53,7 @@ export class MessageTap {
 
   #scan(bytes: Buffer, out: Buffer[]): void {
     this.#part = null;
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (this.#left_bytes === 0) {
         if (bytes.length - at < this.#header_bytes) {
           this.#part = bytes.subarray(at);

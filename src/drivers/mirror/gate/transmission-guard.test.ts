@@ -201,7 +201,7 @@ test('random input never throws, and only valid replies to pending requests pass
     );
     const whole = asReplies(stream, handles);
     let out = Buffer.alloc(0);
-    for (let at = 0; at < stream.length; ) {
+    for (let at = 0; at < stream.length;) {
       const step = 1 + below(40);
       out = Buffer.concat([out, ...guard.replies(stream.subarray(at, at + step))]);
       at += step;

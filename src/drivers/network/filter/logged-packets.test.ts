@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createPacketReader, decodePayload } from './logged-packets.ts';
 
-test('a packet of any content and length can be read', () => {
+test('a packet of any content and length can be read', async () => {
   const byte = fc.oneof(fc.constantFrom(0, 1, 6, 44, 58, 60, 0x45), fc.nat(255));
   const bytes = fc.array(byte, { maxLength: 128, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(0x0800, 0x0806, 0x86dd),
       bytes,

@@ -55,7 +55,7 @@ export function decodePayload(ether_type: number, bytes: Buffer): Decoded {
  */
 function decodeRecord(record: Buffer): LoggedPacket {
   const values = new Map<number, Buffer>();
-  for (let at = record_header_bytes + 4; at + 4 <= record.length; ) {
+  for (let at = record_header_bytes + 4; at + 4 <= record.length;) {
     const length = Math.max(4, record.readUInt16LE(at));
     values.set(record.readUInt16LE(at + 2), record.subarray(at + 4, at + length));
     at += (length + 3) & ~3;

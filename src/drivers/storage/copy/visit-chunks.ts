@@ -91,7 +91,7 @@ export async function* chunksWithData(
 ): AsyncGenerator<DataChunk> {
   const { size_bytes, chunk_bytes } = options;
   const cursors = maps.map((map) => new Cursor(map, size_bytes));
-  for (let offset = options.from_bytes ?? 0; offset < size_bytes; ) {
+  for (let offset = options.from_bytes ?? 0; offset < size_bytes;) {
     options.signal?.throwIfAborted();
     const end = Math.min(offset + chunk_bytes, size_bytes);
     // A map changes nothing, so a canceled loop need not wait for that of a frozen host.

@@ -34,7 +34,7 @@ export async function* writeSnapshot(
   let chunk = Buffer.alloc(chunk_bytes);
   let used = 0;
   for (const record of records(header, objects)) {
-    for (let at = 0; at < record.length; ) {
+    for (let at = 0; at < record.length;) {
       const taken = Math.min(chunk_bytes - used, record.length - at);
       chunk.set(record.subarray(at, at + taken), used);
       used += taken;

@@ -27,13 +27,7 @@ type Takeover = 'protected' | 'capacity' | 'no-target';
 export type TakeoverOf = (instance: Instance) => Takeover | undefined;
 
 export type ProtectionCause =
-  | Takeover
-  | Hindrance['cause']
-  | 'stopped'
-  | 'standby'
-  | 'node-down'
-  | 'suspended'
-  | 'no-replica';
+  Takeover | Hindrance['cause'] | 'stopped' | 'standby' | 'node-down' | 'suspended' | 'no-replica';
 
 /** Predicts the failure of every node. This is the costly part of the verdict. */
 export async function predictTakeovers(

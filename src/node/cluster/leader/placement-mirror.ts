@@ -54,8 +54,7 @@ export type WorkerRequest = WorkerQuestion & { readonly id: number };
 export type WorkerAnswer = PlacementAnswer | ReportResults[keyof ReportResults];
 
 export type WorkerResponse =
-  | { readonly id: number; readonly answer: WorkerAnswer }
-  | { readonly id: number; readonly error: string };
+  { readonly id: number; readonly answer: WorkerAnswer } | { readonly id: number; readonly error: string };
 
 export interface MirrorSender {
   diff(view: ViewInParts): ViewDiff;

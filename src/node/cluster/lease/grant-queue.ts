@@ -19,8 +19,7 @@ import type { LiveNode } from '../../../ops/types.ts';
 import type { HeardNode, LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
 
 export type GrantAnswer =
-  | { readonly ok: true; readonly grant: LeaseGrant }
-  | { readonly ok: false; readonly reason: string };
+  { readonly ok: true; readonly grant: LeaseGrant } | { readonly ok: false; readonly reason: string };
 
 interface Waiting {
   readonly renewal: LeaseRenewal;

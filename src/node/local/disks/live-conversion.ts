@@ -51,7 +51,7 @@ export const mirrorDisks: Actions['disk.mirror'] = async (world, args, ctx) => {
     await moves.begin(instance.name, volumes, rates);
     await clientRecorder(world, disks)?.();
     const report = reporter(world.env, ctx);
-    for (let is_open = moves.open === undefined; ; ) {
+    for (let is_open = moves.open === undefined; ;) {
       const { done_bytes: done, total_bytes: total, ready } = await moves.progress(instance.name);
       ctx.signal.throwIfAborted();
       failed?.throwIfAborted();

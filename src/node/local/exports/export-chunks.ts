@@ -76,7 +76,7 @@ export async function* cutIntoChunks(stream: AsyncIterable<Uint8Array>): AsyncGe
   let offset = 0;
   let filled = 0;
   for await (const part of stream)
-    for (let at = 0; at < part.length; ) {
+    for (let at = 0; at < part.length;) {
       const length = Math.min(part.length - at, chunk_bytes - filled);
       bytes.set(part.subarray(at, at + length), filled);
       at += length;

@@ -32,7 +32,7 @@ export function unlessFrozen<T>(
   const ended = new AbortController();
 
   async function watch(): Promise<T> {
-    for (let usable_at_ms = env.now_ms(); env.now_ms() - usable_at_ms < max_frozen_ms; ) {
+    for (let usable_at_ms = env.now_ms(); env.now_ms() - usable_at_ms < max_frozen_ms;) {
       await sleep(env, poll_ms, ended.signal);
       if (ended.signal.aborted) return work;
       const statuses = await Promise.all(readers.map((read) => read()));

@@ -1,7 +1,7 @@
 /** Tests the decider that chooses the next action for the primary of a mirrored disk. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decideMirror, type MirrorView, mirror_patience_ms } from './decide.ts';
 
 const gate = {
@@ -131,7 +131,7 @@ describe('decideMirror', () => {
     assert.equal(decideMirror({ ...well, gate: { ...gate, mode: 'hold' } }), 'relay');
   });
 
-  it('a release needs an out-of-sync secondary and no withdrawal, and in-sync needs a withdrawal', () => {
+  it('a release needs an out-of-sync secondary and no withdrawal, and in-sync needs a withdrawal', async () => {
     const any = fc.record({
       epoch: fc.constant(3),
       in_sync: fc.boolean(),
@@ -155,7 +155,7 @@ describe('decideMirror', () => {
       needs_second: fc.boolean(),
       job: fc.constantFrom('none' as const, 'stopped' as const, 'copying' as const, 'in-sync' as const),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(any, (view) => {
         const act = decideMirror(view);
         if (act === 'release') assert.ok(!view.in_sync && view.withdrawn < view.epoch);

@@ -126,7 +126,7 @@ export function shareArchive(
   ): Promise<readonly Job[]> {
     const found: Job[] = [];
     try {
-      for (let rest = ids; rest.length > 0; ) {
+      for (let rest = ids; rest.length > 0;) {
         const page = await mesh.call(other, method, { ids: rest, filter }, { timeout_ms });
         found.push(...page.jobs);
         rest = page.more;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Job } from '../../../config/model.ts';
 import { accept, init, stateWith } from '../../../config/testing/fixtures.ts';
 import { clusterSet } from '../../../config/testing/guest-networks.ts';
@@ -152,8 +152,8 @@ test('a job has only the values that changed while this agent saw it run', () =>
   }
 });
 
-test('no cell of the export is a formula, whichever separator a spreadsheet expects', () => {
-  fc.assert(
+test('no cell of the export is a formula, whichever separator a spreadsheet expects', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(...'=+-@＝",; \t\r\na') }), (text) => {
       assert.match(csvCell(text), /^"([^"\r\n]|"")*"$/);
       for (const piece of csvCell(text).split(/[,;\t]/)) assert.doesNotMatch(piece, /^["\s]*[-=+@＝]/);

@@ -84,7 +84,7 @@ export class TrailFiles {
 
   /** Yields the intact records of a file, a few hundred at a time. */
   async *pieces(file: string): AsyncGenerator<readonly AuditRecord[]> {
-    for (let position = 0, more = true; more; ) {
+    for (let position = 0, more = true; more;) {
       const piece = await this.#io(() => this.#readPiece(file, position));
       more = piece.length === piece_bytes;
       const end = (more && piece.lastIndexOf('\n') + 1) || piece.length;

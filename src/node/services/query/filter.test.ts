@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { field } from './field.ts';
 import { compileFilter } from './filter.ts';
 import { parseFilter } from './filter-text.ts';
@@ -110,7 +110,7 @@ test('no pattern holds the agent up', () => {
   assert.throws(() => compileFilter(['=~', 'name', 'a'.repeat(1_001)], fields), QueryError);
 });
 
-test('whatever is sent is a filter, or refused with a reason', () => {
+test('whatever is sent is a filter, or refused with a reason', async () => {
   const attempt = (run: () => unknown): void => {
     try {
       run();
@@ -157,7 +157,7 @@ test('whatever is sent is a filter, or refused with a reason', () => {
     fc.array(words, { maxLength: 12 }).map((some) => some.join('')),
     fc.string({ maxLength: 60 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, (given) =>
       attempt(() => {
         const filter = parseFilter(given);
@@ -177,7 +177,7 @@ test('whatever is sent is a filter, or refused with a reason', () => {
       ),
     ),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(filter, (given) => attempt(() => passing(given as QueryFilter))),
     { numRuns: 3_000 },
   );

@@ -73,7 +73,7 @@ function scanner(kinds: Kinds, onCounted: (start: Buffer) => void): (chunk: Buff
   const header = Buffer.alloc(kept_bytes);
   let [filled, wanted, data_left, counts] = [0, magic_bytes, 0, false];
   return (chunk) => {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (data_left > 0) {
         const skipped = Math.min(data_left, chunk.length - at);
         filled += chunk.copy(header, filled, at, at + skipped);

@@ -44,7 +44,7 @@ function withoutController(entry: Buffer): Buffer | null {
   if (description_chars === 0) return null;
   const path_at = description_at + 2 * description_chars;
   const path = entry.subarray(path_at, path_at + entry.readUInt16LE(path_length_at));
-  for (let at = 0; at + node_header_bytes <= path.length; ) {
+  for (let at = 0; at + node_header_bytes <= path.length;) {
     const [type, length] = [path.readUInt16LE(at), path.readUInt16LE(at + 2)];
     if (type === node_type.end || length < node_header_bytes) return null;
     if (type === node_type.partition && at > 0) {

@@ -19,7 +19,7 @@ export interface SignatureList {
 /** Returns null if the sizes do not add up. */
 export function signatureLists(data: Buffer): readonly SignatureList[] | null {
   const lists: SignatureList[] = [];
-  for (let rest = data; rest.length > 0; ) {
+  for (let rest = data; rest.length > 0;) {
     if (rest.length < list_at.extra) return null;
     const [size, entry_size] = [rest.readUInt32LE(list_at.size), rest.readUInt32LE(list_at.entry_size)];
     const entries_at = list_at.extra + rest.readUInt32LE(list_at.extra_size);

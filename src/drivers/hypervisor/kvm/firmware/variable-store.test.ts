@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DriverError } from '../../../types.ts';
 import type { StoreWrite } from '../../secure-boot-types.ts';
 import { certificatesIn, planEnrollment } from './certificates.ts';
@@ -93,7 +93,7 @@ test('a certificate is not taken from the program unless it has the right finger
   assert.throws(() => planEnrollment(store, supply), /does not have the certificate .*KEK 2K CA 2023/);
 });
 
-test('a store with corrupt size fields is either usable or reported as damaged', { skip }, () => {
+test('a store with corrupt size fields is either usable or reported as damaged', { skip }, async () => {
   const store = template();
   const data = readVariable(store, kek)!;
   const data_at = data.byteOffset - store.byteOffset;
@@ -109,6 +109,6 @@ test('a store with corrupt size fields is either usable or reported as damaged',
       if (!(error instanceof DriverError)) throw error;
     }
   };
-  fc.assert(fc.property(fc.array(fc.tuple(place, value), { maxLength: 4 }), check), { numRuns: 300 });
+  await fc.assert(fc.property(fc.array(fc.tuple(place, value), { maxLength: 4 }), check), { numRuns: 300 });
   assert.throws(() => certificatesIn(Buffer.from('QFI\xfb')), /is damaged/);
 });

@@ -182,7 +182,7 @@ export async function listenAgain(talk: Talk, files: GuestFiles): Promise<number
  * `timeout_ms`. It implements {@link import('../../types.ts').Postcopy.isWhole}.
  */
 export async function isWhole(talk: Talk, timeout_ms: number): Promise<boolean> {
-  for (const until_ms = steadyMs() + timeout_ms; ; ) {
+  for (const until_ms = steadyMs() + timeout_ms; ;) {
     const info = await ask(talk);
     if (info !== null && hasEnded(info)) return info.status !== 'failed';
     // Throw for an unknown status instead of returning false, which would cause the guest to be restarted.

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseCpuList, showCpuList } from '../../../../config/hypervisors/cpu-mask.ts';
 import type { CpuTopology } from '../../../process/cpu-topology.ts';
 import { type CpuGuest, planCpus } from './cpu-plan.ts';
@@ -101,13 +101,13 @@ test('refused, with who has what', () => {
   );
 });
 
-test('property: there is room whenever the sums say so; nothing is given twice; planned again, nothing moves', () => {
+test('property: there is room whenever the sums say so; nothing is given twice; planned again, nothing moves', async () => {
   const size = fc.record({
     exclusive: fc.constantFrom('cpu' as const, 'numa' as const, null),
     vcpus: fc.integer({ min: 1, max: 6 }),
     comes: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 3 }),
       fc.integer({ min: 1, max: 4 }),

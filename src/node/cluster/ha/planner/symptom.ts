@@ -39,12 +39,7 @@ export interface Hindrance {
 
 /** The steps that take a job. Each has its own conditions in hindrances.ts. */
 export type Step =
-  | 'fix-in-place'
-  | 'migrate'
-  | 'restart'
-  | 'restart-elsewhere'
-  | 'replace-replica'
-  | 'reinstall';
+  'fix-in-place' | 'migrate' | 'restart' | 'restart-elsewhere' | 'replace-replica' | 'reinstall';
 
 export interface Remedy {
   readonly step: Step;

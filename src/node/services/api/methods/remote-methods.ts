@@ -46,7 +46,7 @@ export const remote_methods = {
     access: 'root',
     async run(member, { node, path }, { signal }) {
       const to = await reach(member, node);
-      for (let offset = 0; ; ) {
+      for (let offset = 0; ;) {
         const part = await member.drivers.commands.readPart(path, offset);
         await member.mesh.call(to, 'file.put', part, { timeout_ms: part_timeout_ms, signal });
         if (part.end !== null) return null;

@@ -42,7 +42,7 @@ async function poll(
 ): Promise<StandbyChecks | null> {
   const instances = chosen.map(({ uuid }) => uuid);
   const [began_ms, timeout_s] = [ctx.now_ms(), timeoutSeconds(ctx, chosen)];
-  for (let answered_ms = began_ms; ctx.now_ms() - began_ms < timeout_s * 1000; ) {
+  for (let answered_ms = began_ms; ctx.now_ms() - began_ms < timeout_s * 1000;) {
     if (cancelWanted(ctx)) throw new OpCanceled();
     const answer = await ctx.ports.sites!.verify(site, instances, since).catch((error: Error) => error);
     if (!(answer instanceof Error)) {
