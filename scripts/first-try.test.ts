@@ -24,7 +24,7 @@ test('the lock file limits the pinned Node to glibc, and every install script is
   const with_scripts = Object.entries(lock.packages).filter(([, entry]) => 'hasInstallScript' in entry);
   assert.deepEqual(
     Object.keys(manifest.allowScripts),
-    with_scripts.map(([path]) => path.split('node_modules/').at(-1)),
+    with_scripts.map(([path]) => path.split('node_modules/').at(-1)).sort(),
   );
 });
 
