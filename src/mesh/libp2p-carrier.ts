@@ -209,7 +209,8 @@ class Libp2pCarrier implements Carrier {
 function dialError(error: unknown, signal: AbortSignal): DialError {
   const text = errorText(error);
   if (signal.aborted) return new DialError('timeout', 'connection timed out');
-  if (/does not match expected remote identity/.test(text)) {
+  // libp2p keeps only the message of an error in the handshake, and drops its class.
+  if (/does not match expected remote peer id/.test(text)) {
     return new DialError('wrong-peer', wrong_peer_text);
   }
   if (/Remote closed connection during opening|ECONNRESET|UnexpectedEOF|closed before/.test(text)) {

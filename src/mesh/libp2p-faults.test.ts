@@ -255,7 +255,8 @@ describe('libp2p mesh under faults', () => {
       await once(socket, 'connect');
       socket.end(bytes);
       socket.resume();
-      await once(socket, 'close');
+      // The mesh may reset the connection, and `once` would reject on that error.
+      await new Promise((resolve) => socket.once('close', resolve));
     }
     await connectAll(meshes);
   });
