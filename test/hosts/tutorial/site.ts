@@ -32,7 +32,6 @@ function hostRoot(): Promise<string> {
   return debianRoot('bookworm', [
     ...depends,
     ...recommended,
-    'npm',
     'git',
     'gcc',
     'libc6-dev',
@@ -46,6 +45,7 @@ git -C "$1" ls-files -z --cached --others --exclude-standard | tar -C "$1" --nul
 cache=$(npm config get cache)/_cacache
 cp -al "$cache" . || cp -a "$cache" .
 cp "$3" node
+cp -RL "$(dirname "$(realpath "$(command -v npm)")")/.." npm
 ssh-keygen -q -t ed25519 -N '' -f hosts-key
 openssl req -x509 -newkey rsa:2048 -nodes -keyout server.key -out server.crt -subj /CN=${image_host} -addext subjectAltName=DNS:${image_host}
 mkdir -p images/cloud/trixie/latest
@@ -91,7 +91,8 @@ printf '%s\\n' 'Host host?' 'IdentityFile /share/hosts-key' >/root/.ssh/config`;
 
 const prepare_checkout = `mkdir -p /root/skein /root/.npm/_cacache
 tar -C /root/skein -xf /share/checkout.tar
-ln -s /share/node /usr/local/bin/node
+ln -s /share/node /usr/bin/node
+ln -s /share/npm/bin/npm-cli.js /usr/bin/npm
 printf '%s\\n' offline=true audit=false progress=false update-notifier=false >/root/.npmrc
 # With an address for each package, npm needs no index of the registry, and finds the package by its checksum.
 sed -i 's|"integrity":|"resolved": "https://cache.invalid/package.tgz", &|' /root/skein/package-lock.json

@@ -105,7 +105,7 @@ test('the tutorial works as it is written', { skip: containerSkipReason() }, asy
       const printed = await type(host, in_checkout ? `cd skein; ${line}` : line, output);
       tokens.push(...(printed.match(/(?<=^skein join )\S+/gm) ?? []));
       // A container has neither KVM nor a time service.
-      assert.doesNotMatch(printed, /WARNING(?! (kvm|clock):)|npm WARN/);
+      assert.doesNotMatch(printed, /WARNING(?! (kvm|clock):)|npm (WARN|warn)/);
       if (command.startsWith('ssh ')) assert.match(printed, /^1 logins$/m);
       if (command.startsWith('skein launch')) assert.ok(printed.endsWith(short_way.at(-1)!.command), printed);
     }
