@@ -4,13 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { hash } from 'node:crypto';
 import {
   cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
-  readFileSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -60,10 +58,11 @@ export interface ReleasedLab {
   readonly installation: string;
 }
 
-/** Returns the directory of the cache that has the built release. The first call builds it. */
+/**
+ * Returns the directory of the cache that has the built release. The first call builds it with the libraries
+ * of its own lock file, because hosts that are upgraded one by one run both versions of them together.
+ */
 function cachedRelease(commit: string): string {
-  // The cache key includes the lock file, because a build bundles the dependencies of this checkout.
-  const dependencies = hash('sha256', readFileSync(join(checkout, 'package-lock.json'))).slice(0, 12);
   const cache = process.env.SKEIN_TEST_CACHE || join(tmpdir(), 'skein-test-cache');
   // Resolve the name to a hash, because a name such as `main` later refers to other commits.
   const id = execFileSync('git', ['rev-parse', '--verify', `${commit}^{commit}`], {
@@ -71,16 +70,21 @@ function cachedRelease(commit: string): string {
     encoding: 'utf8',
     timeout,
   }).trim();
-  const target = join(cache, `release-${id.slice(0, 12)}-${dependencies}`);
+  const target = join(cache, `release-${id.slice(0, 12)}`);
   if (existsSync(target)) return target;
   mkdirSync(cache, { recursive: true });
   const work = mkdtempSync(`${target}-`);
   try {
     execFileSync('git', ['archive', '-o', join(work, 'release.tar'), id], { cwd: checkout, timeout });
     execFileSync('tar', ['-xf', 'release.tar'], { cwd: work, timeout });
-    symlinkSync(join(checkout, 'node_modules'), join(work, 'node_modules'));
+    const options = ['--ignore-scripts', '--include=dev', '--include=optional', '--prefer-offline'];
+    execFileSync('npm', ['ci', '--prefix', work, '--no-audit', ...options], {
+      cwd: work,
+      stdio: 'pipe',
+      timeout: 5 * timeout,
+    });
     execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: work, timeout });
-    for (const name of ['release.tar', 'node_modules']) unlinkSync(join(work, name));
+    unlinkSync(join(work, 'release.tar'));
     renameSync(work, target);
   } catch (error) {
     // Another test may have built the same release meanwhile.
@@ -93,8 +97,14 @@ function cachedRelease(commit: string): string {
 
 /** Fills an empty directory with the source and the build of a release. The caller may change them. */
 export function buildRelease(installation: string, commit: string): void {
-  cpSync(cachedRelease(commit), installation, { recursive: true, verbatimSymlinks: true });
-  symlinkSync(join(checkout, 'node_modules'), join(installation, 'node_modules'));
+  const release = cachedRelease(commit);
+  const libraries = join(release, 'node_modules');
+  cpSync(release, installation, {
+    recursive: true,
+    verbatimSymlinks: true,
+    filter: (path) => path !== libraries,
+  });
+  symlinkSync(libraries, join(installation, 'node_modules'));
 }
 
 function copyCheckout(installation: string): void {
@@ -125,6 +135,10 @@ export async function withReleasedLab(t: CleanUp, commit: string | null): Promis
  */
 export function installCheckout(installation: string): void {
   cpSync(join(checkout, 'dist'), join(installation, 'dist'), { recursive: true });
+  // The link is replaced in one step, because the agents of the release may load a library at any time.
+  const link = join(installation, 'node_modules');
+  symlinkSync(join(checkout, 'node_modules'), `${link}.new`);
+  renameSync(`${link}.new`, link);
 }
 
 /** @param onExit is called as soon as the former agent has ended */
