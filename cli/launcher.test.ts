@@ -260,7 +260,7 @@ test('skeind: what is mistyped, or a question, starts nothing', () => {
   assert.match(help.stdout, /^Usage: skeind/);
 });
 
-test('the build is plain JavaScript for old Nodes: it parses as a module without type stripping', () => {
+test('the build scripts are plain JavaScript, which parses without type stripping', () => {
   for (const file of build_files) {
     assert.equal(
       spawnSync(process.execPath, ['--check', join(scripts, file)], { timeout: 20_000 }).status,

@@ -228,7 +228,7 @@ describe('addresses of NICs', () => {
     network: fc.constantFrom('net1', 'net2'),
   });
 
-  it('whatever happens, no address is two NICs’, none that is reserved is drawn, and what is free is given', async () => {
+  it('never assigns a used or reserved address, and gives a new NIC the first free one', async () => {
     await fc.assert(
       fc.property(fc.array(act, { maxLength: 60 }), (acts) => {
         const small = { gateway: '10.0.0.1' };

@@ -152,7 +152,7 @@ describe('any history', () => {
     );
   });
 
-  it('keeps the hash that loading everything anew would give, and says all that changed', async () => {
+  it('has the same hash as a copy that is loaded from its entries or from its reported changes', async () => {
     await fc.assert(
       fc.property(history, (commands) => {
         const state = createState();

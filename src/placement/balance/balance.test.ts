@@ -146,7 +146,7 @@ function movable(table: Table, nodes: readonly number[]): readonly number[] {
 }
 
 describe('findMove', () => {
-  it('finds the move that trying everything finds, and rules out no instance wrongly', async () => {
+  it('finds the same move as an exhaustive search, and never skips an instance that has a better one', async () => {
     let found = 0;
     await fc.assert(
       fc.property(

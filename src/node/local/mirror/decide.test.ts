@@ -131,7 +131,7 @@ describe('decideMirror', () => {
     assert.equal(decideMirror({ ...well, gate: { ...gate, mode: 'hold' } }), 'relay');
   });
 
-  it('a release needs an out-of-sync secondary and no withdrawal, and in-sync needs a withdrawal', async () => {
+  it('releases writes only while out of sync, and reports in sync only after that release is withdrawn', async () => {
     const any = fc.record({
       epoch: fc.constant(3),
       in_sync: fc.boolean(),
