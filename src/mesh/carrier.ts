@@ -85,7 +85,7 @@ export interface Carrier {
 
 /**
  * A failed dial. `wrong-peer` means that a different host answered at the address. `refused` means that the
- * peer closed the connection after the handshake.
+ * peer closed the connection during or after the handshake.
  */
 export class DialError extends Error {
   readonly code: 'unreachable' | 'wrong-peer' | 'refused' | 'timeout';

@@ -213,7 +213,7 @@ function dialError(error: unknown, signal: AbortSignal): DialError {
   if (/does not match expected remote peer id/.test(text)) {
     return new DialError('wrong-peer', wrong_peer_text);
   }
-  if (/Remote closed connection during opening|ECONNRESET|UnexpectedEOF|closed before/.test(text)) {
+  if (/Remote closed connection during opening|ECONNRESET|Unexpected EOF/.test(text)) {
     return new DialError('refused', `the peer closed the connection (${text})`);
   }
   return new DialError('unreachable', text);

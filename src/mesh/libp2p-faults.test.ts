@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { connect } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { afterEach, describe, it } from 'node:test';
 import { generateKeyPair, privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import type { Ed25519PrivateKey } from '@libp2p/interface';
@@ -152,6 +152,20 @@ describe('libp2p mesh under faults', () => {
     assert.deepEqual(ups.sort(), ['1 2 true', '1 3 true', '2 1 true', '2 3 true', '3 1 true', '3 2 true']);
     // The lowest peer id dials everybody, the highest nobody.
     assert.deepEqual(meshes.map(connectionsTo), [0, 1, 2]);
+  });
+
+  it('tells a peer that hangs up during the handshake from an address where none listens', async () => {
+    const [own, other] = await sortedKeys(2);
+    const carrier = await hostile(own);
+    const server = createServer((socket) => socket.once('data', () => socket.end()).resume());
+    cleanups.push(() => server.close());
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const address = `/ip4/127.0.0.1/tcp/${server.address().port}`;
+    const dial = () =>
+      carrier.dial(peerIdFromPrivateKey(other).toString(), address, AbortSignal.timeout(10_000));
+    await assert.rejects(dial(), { code: 'refused', message: /^the peer closed the connection/ });
+    await once(server.close(), 'close');
+    await assert.rejects(dial(), { code: 'unreachable' });
   });
 
   it('cuts off a member that sends a frame over the limit, and nobody else', async () => {
