@@ -68,7 +68,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
   const recover = (...args: string[]) =>
     cli(lab, survivor, ['cluster', 'recover', ...args], { timeout_ms: 120_000 });
 
-  test('with a majority it is refused, and nothing changes', async () => {
+  test('a recovery is refused while the cluster has a quorum, and changes nothing', async () => {
     lab = started();
     const leader = await leaderOf(lab);
     [survivor = ''] = othersThan(lab, leader);
@@ -78,6 +78,8 @@ describe('cluster recover', { timeout: 300_000 }, () => {
       ['gone', lost[0] ?? ''],
     ] as const)
       assert.equal((await submitAndWait(lab, survivor, fakeGuestOp(name, node))).status, 'success');
+    const stopped = { ...fakeGuestOp('stopped', survivor), start: false };
+    assert.equal((await submitAndWait(lab, survivor, stopped)).status, 'success');
     await sameState(lab);
     const refused = await recover(sure, 'lab');
     assert.equal(refused.code, 1);
@@ -86,7 +88,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
     assert.deepEqual((await statusOf(lab, survivor))?.raft_members.length, 3);
   });
 
-  test('without one it says what will be lost, and goes on only for the name of the cluster', async () => {
+  test('a recovery says what will be lost, and continues only if it is given the name of the cluster', async () => {
     await Promise.all(lost.map((name) => labPowerOff(lab, name)));
     const asked = await waitUntil(async () => {
       const now = await recover();
@@ -98,6 +100,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
       /the Raft log ends at entry \d+ of term \d+, written at 2.*Z; it is known to be committed up to entry \d+/,
     );
     assert.match(asked.stderr, new RegExp(`gone on ${lost[0]}`));
+    assert.match(asked.stderr, /^ {2}here will run on this node/m, 'a stopped instance is not listed');
     assert.match(asked.stderr, /no terminal to ask for confirmation/);
     const wrong = await recover(sure, 'other');
     assert.match(wrong.stderr, /the name of this cluster is lab, not other/);
@@ -151,7 +154,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
     assert.equal(epoch, 1, 'silence was no reason to start its guest elsewhere');
   });
 
-  test('one leaves, is said to be off, and joins anew; the other follows: three voters again', async () => {
+  test('the lost nodes become voters again, one by joining and one with --follow', async () => {
     const [first = '', second = ''] = lost;
     await cliOk(lab, first, ['node', 'leave', '--force']);
     const early = await cli(lab, survivor, ['node', 'remove', '-f', first]);
@@ -179,7 +182,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
 describe('three of five voters lost', { timeout: 300_000 }, () => {
   const started = suiteLab({ nodes: 5 });
 
-  test('the survivor that knows most is recovered; the other stands down, and is a member again when it follows', async () => {
+  test('only the survivor with the newest Raft log can recover, and the other rejoins with --follow', async () => {
     const lab = started();
     const leader = await leaderOf(lab);
     const [one = '', two = '', ...rest] = othersThan(lab, leader);

@@ -54,7 +54,7 @@ function serve(seen: RecoverLook = look): void {
 }
 const asked = (method: string) => agent.requests.filter((request) => request.method === method);
 
-test('it says what is silent, lost and where, and asks for the name of the cluster', async () => {
+test('a recovery lists the unreachable nodes and the risks, and asks for the name of the cluster', async () => {
   serve();
   const done = await runCli(agent.socket, ['cluster', 'recover'], { tty: true, input: 'lab\n' });
   assert.equal(done.status, 0, done.err);
@@ -75,7 +75,7 @@ test('it says what is silent, lost and where, and asks for the name of the clust
   assert.match(done.out, /Recovered cluster lab; the leader is n3. The old Raft log is in \/data\/before/);
 });
 
-test('no name, no terminal, or another name: nothing is done', async () => {
+test('nothing is recovered unless the right name of the cluster is given', async () => {
   serve();
   const declined = await runCli(agent.socket, ['cluster', 'recover'], { tty: true, input: '\n' });
   assert.equal(declined.status, 13);
@@ -88,7 +88,7 @@ test('no name, no terminal, or another name: nothing is done', async () => {
   assert.match(other.err, /not x/);
 });
 
-test('a refusal is told with what to do instead, and nothing is asked', async () => {
+test('a refused recovery names the next step, and asks for no confirmation', async () => {
   serve({ ...look, refusal: 'n4 has more of the log', next: 'skein cluster recover on n4' });
   const refused = await runCli(agent.socket, ['cluster', 'recover'], { tty: true, input: 'lab\n' });
   assert.equal(refused.status, 1);
@@ -96,7 +96,7 @@ test('a refusal is told with what to do instead, and nothing is asked', async ()
   assert.equal(asked('cluster.recover').length, 0);
 });
 
-test('--off goes with the recovery, or is a word after it; --follow follows', async () => {
+test('--off confirms a power-off during or after a recovery, and --follow rejoins', async () => {
   serve();
   const sure = ['--yes-i-lose-what-only-they-knew', 'lab'];
   const first = await runCli(agent.socket, ['cluster', 'recover', '--off', 'n1,n2', ...sure]);

@@ -39,7 +39,7 @@ export function recoverReport(look: RecoverLook, off: readonly string[]): readon
   const lost = unreachable.filter((node) => node.voter).map((node) => node.name);
   const survivors = nodes.slice(1).filter((node) => node.answers);
   const there = look.instances.filter((one) => unreachable.some((node) => node.name === one.node));
-  const here = look.instances.filter((one) => one.node === look.name && one.guarded);
+  const here = look.instances.filter((one) => one.node === look.name && one.guarded && !one.stopped);
   const since = last.time === null ? '' : `, written at ${when(last.time)}`;
   return [
     `Cluster ${look.cluster_name} has no quorum. Recovering it on ${look.name} starts a new generation with ${look.name} as its only voter.`,

@@ -72,7 +72,13 @@ export interface RecoverLook {
   }[];
   /** The IDs of the jobs that have not ended. */
   readonly jobs: readonly number[];
-  readonly instances: readonly { readonly name: string; readonly node: string; readonly guarded: boolean }[];
+  readonly instances: readonly {
+    readonly name: string;
+    readonly node: string;
+    readonly guarded: boolean;
+    /** True if the instance is not meant to run. Agents before 0.4.0 leave it out. */
+    readonly stopped?: boolean;
+  }[];
   /**
    * The nodes that have not been seen since an earlier recovery. `word` is true if an administrator confirmed
    * that the node is off.

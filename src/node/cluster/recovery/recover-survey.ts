@@ -107,10 +107,11 @@ export function serveSurvey(deps: SurveyDeps): () => Promise<RecoverLook> {
         .list('jobs')
         .filter((job) => job.end_timestamp === null)
         .map(({ id }) => id),
-      instances: state.list('instances').map(({ name, owner, guarded }) => ({
+      instances: state.list('instances').map(({ name, owner, guarded, admin_state }) => ({
         name,
         node: nameOf(owner.node),
         guarded,
+        stopped: admin_state !== 'up',
       })),
       unseen: [...unseen].map(([uuid, word]) => ({ name: nameOf(uuid), word })),
     };
