@@ -14,12 +14,13 @@ import { bundledLibraries, licenceTexts } from './licences.ts';
 const root = join(import.meta.dirname, '../..');
 const { values } = parseArgs({ options: { out: { type: 'string', default: join(root, 'build') } } });
 
+const { license, engines } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const manifest = {
   name: 'skein-client',
   version: buildVersion(root),
   description: 'The command line of Skein, for workstations',
-  license: JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).license,
-  engines: { node: '>=26' },
+  license,
+  engines,
   bin: { skein: 'main.cjs' },
 };
 const copied = ['LICENSE', ...client_parts];
