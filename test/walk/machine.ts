@@ -9,6 +9,8 @@ export interface DiskDevice {
   readonly origin: symbol;
   serial?: string;
   slot?: string | undefined;
+  /** Its index at the last reinstallation, which has put the slots into that order. */
+  installed_at?: number | undefined;
 }
 
 export interface NicDevice {
@@ -37,6 +39,21 @@ export interface SavedMachine {
 export const newDevice = (): DiskDevice => ({ origin: Symbol('disk') });
 
 export const newMachine = (): Machine => ({ origin: Symbol('machine'), nics: new Map() });
+
+/** Returns false also if a slot is unknown. */
+export function slotsAscend(devices: readonly DiskDevice[]): boolean {
+  const numbers = devices.map(({ slot }) => Number(slot?.split(':').at(-1)));
+  return numbers.slice(1).every((number, at) => numbers[at]! < number);
+}
+
+/** A reinstallation gives the disks new slots, but only if theirs are not in the order of their indexes. */
+export function reinstallOn(devices: readonly DiskDevice[]): void {
+  const keeps_slots = slotsAscend(devices);
+  for (const [at, device] of devices.entries()) {
+    device.installed_at = at;
+    if (!keeps_slots) device.slot = undefined;
+  }
+}
 
 export function copyOf({ machine, devices }: SavedMachine): SavedMachine {
   const nics = new Map([...machine.nics].map(([mac, nic]) => [mac, { ...nic }]));

@@ -1,6 +1,7 @@
 /** Checks that each guest sees the machine that it saw before, and that no two guests share an identity. */
 import assert from 'node:assert/strict';
 import { eventually } from '../cluster.ts';
+import { slotsAscend } from '../machine.ts';
 import type { Disk, Instance } from '../model.ts';
 import { type SeenDisk, type SeenMachine, seenMachine } from '../seen-machine.ts';
 import type { Walk } from '../walk.ts';
@@ -71,6 +72,14 @@ function checkDisks(walk: Walk, instance: Instance, seen: SeenMachine): void {
     keep(disk.device, 'serial', serial, what);
     keep(disk.device, 'slot', slot, what);
   }
+  const installed = instance.disks
+    .map(({ device }) => device)
+    .filter(({ installed_at, slot }) => installed_at !== undefined && slot !== undefined)
+    .sort((a, b) => a.installed_at! - b.installed_at!);
+  assert.ok(
+    slotsAscend(installed),
+    `the reinstallation of ${instance.name} has left its disks in the slots ${installed.map(({ slot }) => slot)}`,
+  );
 }
 
 export async function checkMachine(walk: Walk, instance: Instance): Promise<void> {

@@ -108,7 +108,7 @@ export const disks: readonly Operation[] = [
         walk.model.detached.delete(disk.uuid);
         instance.disks.splice(at, 0, {
           content: instance.is_running ? { ...content, bytes: null } : content,
-          device: { ...device, slot: undefined },
+          device: { ...device, slot: undefined, installed_at: undefined },
           is_idle: instance.is_running,
         });
       });

@@ -9,6 +9,7 @@ import {
 import type { OpInput } from '../../../src/config/model.ts';
 import { checkInstance } from '../checks/disks.ts';
 import { blank, type Content, fresh, installed, sizeOf } from '../content.ts';
+import { reinstallOn } from '../machine.ts';
 import { type ImageName, image_names, os_name } from '../media.ts';
 import type { Heritage, Instance } from '../model.ts';
 import type { Operation, Walk } from '../walk.ts';
@@ -182,6 +183,7 @@ export const instances: readonly Operation[] = [
       };
       return whileStopped(walk, instance, async (refusal) => {
         if (!(await walk.job(op, { refusal, repeat: true }))) return;
+        reinstallOn(instance.disks.map(({ device }) => device));
         const first = instance.disks[0]!;
         if (image !== null) first.content = installed(first.content, walk.installs[image]);
         if (walk.row(instance).os !== '') first.content = installed(first.content, walk.installs.os);
