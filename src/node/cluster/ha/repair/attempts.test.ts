@@ -148,3 +148,11 @@ test('the repair of a running guest is judged by its job, and a success ends the
   const countAfter = (before) => attemptOf(aJob('MIGRATE', 'switched'), { uuid: web }, before, 0).count;
   assert.deepEqual([countAfter(move('failed')), countAfter(done)], [4, 1]);
 });
+
+test('the loss of its node does not lengthen the delay before a guest is restarted', () => {
+  const countAfter = (opcode, state) =>
+    attemptOf(aJob(opcode, 'down'), { uuid: web }, { count: 3, successes: 0, state }, 0).count;
+  assert.equal(countAfter('FAILOVER', 'done'), 3, 'the guest ran until its node failed');
+  assert.equal(countAfter('FAILOVER', 'failed'), 4, 'the failover had failed, or the guest had exited');
+  assert.equal(countAfter('STARTUP', 'done'), 4, 'the guest has exited');
+});

@@ -50,6 +50,9 @@ export function attemptOf(job: Job, instance: Instance, before: Attempt | undefi
   const cause = causeOfRepair(job);
   // Trying other nodes belongs to the start that has just failed.
   const goes_elsewhere = job.ops[0]!.input['skein_cause'] === 'does-not-start';
+  // If the guest ran until its node failed, the last repair has worked. Counting such failovers would delay
+  // the restart after the guest's first exit for as long as in a crash loop.
+  const has_lost_node = before?.state === 'done' && opcodeOf(job) === 'OP_INSTANCE_FAILOVER';
   const earlier = before?.state === 'done' && cause !== down_cause ? 0 : (before?.count ?? 0);
   const left = goes_elsewhere ? instance.owner.node : before?.left;
   return {
@@ -57,7 +60,7 @@ export function attemptOf(job: Job, instance: Instance, before: Attempt | undefi
     cause,
     job: job.id,
     opcode: opcodeOf(job),
-    count: Math.max(1, earlier + (goes_elsewhere ? 0 : 1)),
+    count: Math.max(1, earlier + (goes_elsewhere || has_lost_node ? 0 : 1)),
     successes: before?.successes ?? 0,
     state: 'running',
     at_ms,
