@@ -78,4 +78,13 @@ describe('planned shutdowns', { timeout: 900_000 }, () => {
     await waitUntil(() => guestProcesses(lab, instance).some(({ node }) => node === 'n2'), 'the failover');
     await countOnConsole(lab, 'n2', instance);
   });
+
+  test('cluster shutdown names a lost node and fails, because that host may still be running', async () => {
+    assert.equal((await rowOf(lab, 'n2', 'node', 'n1')).health, 'lost');
+    const { code, stderr } = await cli(lab, 'n3', ['cluster', 'shutdown', '--timeout', '90s'], slow);
+    assert.match(stderr, /these nodes were not shut down: n1\n/);
+    assert.equal(code, 1);
+    await waitUntil(async () => (await statusOf(lab, 'n2')) === null, 'n2 to be off');
+    assert.match(consoleLog(lab, 'n2', instance).slice(-500), /Power down/);
+  });
 });

@@ -8,7 +8,7 @@ import { levelHasCommand } from '../../../config/commands.ts';
 import { haParams } from '../../../config/ha/ha-settings.ts';
 import { isDisarmedForShutdown } from '../../../config/ha/planned-shutdown.ts';
 import { cluster_key, jobKey, meta_key } from '../../../config/keys.ts';
-import type { Job } from '../../../config/model.ts';
+import type { Job, Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { go_down_id } from '../../../ops/planning/going-down.ts';
 import { sleep } from '../../../runtime/sleep.ts';
@@ -149,6 +149,9 @@ async function depart(deps: ShutdownDeps, plan: Departure, has_leader: boolean, 
   }
 }
 
+/** A lost node may only be cut off, so its host counts as running unless it is fenced or marked offline. */
+const mayBeRunning = (node: Node): boolean => !isLost(node) || (node.health === 'lost' && !node.offline);
+
 /** Tells the other hosts to shut down. Resolves with the names of the nodes that did not answer. */
 async function tellOtherHosts(
   { world }: ShutdownDeps,
@@ -156,7 +159,7 @@ async function tellOtherHosts(
   tell: Tell,
 ): Promise<readonly string[]> {
   const { state, node_uuid } = world;
-  const others = state.list('nodes').filter((node) => node.uuid !== node_uuid && !isLost(node));
+  const others = state.list('nodes').filter((node) => node.uuid !== node_uuid && mayBeRunning(node));
   const missed = others.map(({ uuid, name }) =>
     world.ask(uuid, 'shutdown.begin', { timeout_s }, tell_timeout_ms).then(
       () => [],
