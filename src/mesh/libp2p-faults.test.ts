@@ -154,7 +154,7 @@ describe('libp2p mesh under faults', () => {
     assert.deepEqual(meshes.map(connectionsTo), [0, 1, 2]);
   });
 
-  it('tells a peer that hangs up during the handshake from an address where none listens', async () => {
+  it('a peer that hangs up during the handshake counts as refusing, and a closed port as unreachable', async () => {
     const [own, other] = await sortedKeys(2);
     const carrier = await hostile(own);
     const server = createServer((socket) => socket.once('data', () => socket.end()).resume());

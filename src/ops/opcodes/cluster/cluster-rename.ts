@@ -1,7 +1,6 @@
 /**
  * Renames the cluster, and changes the master IP if one is given. Ganeti resolves the name to get the
- * address. Here the client that submits the job does that, because the answer depends on the host that
- * resolves it.
+ * address. Skein does not, because the answer depends on the host that resolves it.
  */
 
 import { checkIp } from '../../../config/validate.ts';
