@@ -59,3 +59,18 @@ interface CustomRights {
  * it.
  */
 export type OpRights = 'internal' | 'cluster' | ObjectRights | CustomRights;
+
+/**
+ * The rights of a query whose parameter `list` names the objects to read. A query without names covers all
+ * objects of the kind, and so needs the right to read them all.
+ */
+export const readsListed = (kind: NamedKind, list: string): OpRights => ({
+  public: false,
+  permit(check, op) {
+    const words = op[list];
+    if (Array.isArray(words) && words.length > 0)
+      return { ...op, [list]: words.map((word: unknown) => check.pinned(kind, 'read', word)) };
+    check.needAll(kind, 'read', `all ${list}`);
+    return op;
+  },
+});

@@ -67,6 +67,8 @@ const variants: Readonly<Record<string, object>> = {
   named: { new_name: 'new.shop' },
   tagged: { new_name: 'new.shop', instance_name: 'tagged.shop' },
   tags: { tags: ['a'] },
+  unlisted: { nodes: [], instances: [] },
+  malformed: { instances: [null] },
   import: { mode: 'import' },
   hvparams: { hvparams: { kernel_path: '/boot/a' } },
   bridge: { nics: [{ link: 'br0' }] },
@@ -173,11 +175,12 @@ const internal_ops: Verdicts = {
     OOB_COMMAND QUERY_FIELDS REPAIR_NODE_STORAGE RESTRICTED_COMMAND TAGS_GET TAGS_SEARCH
     TEST_ALLOCATOR TEST_DELAY TEST_DUMMY TEST_JQUEUE TEST_OS_PARAMS UNKNOWN`,
   admin: 'CLUSTER_CONFIG_QUERY CLUSTER_QUERY EXT_STORAGE_DIAGNOSE OS_DIAGNOSE QUERY',
-  'admin cloner renamer': 'INSTANCE_MULTI_ALLOC+none',
+  'admin cloner renamer': 'INSTANCE_MULTI_ALLOC+none INSTANCE_MULTI_ALLOC INSTANCE_MULTI_ALLOC+malformed',
   'admin shop cloner renamer': 'INSTANCE_MULTI_ALLOC+one',
   'admin reader planner shop*': 'INSTANCE_QUERY_DATA+listed',
   'admin reader cluster planner': 'NODE_QUERYVOLS',
-  'admin reader planner nodes': 'NODE_QUERY_STORAGE+listed',
+  'admin reader planner nodes': 'NODE_QUERY_STORAGE+listed NODE_QUERY_STORAGE+unlisted NODE_QUERY_STORAGE',
+  'admin reader planner': 'INSTANCE_QUERY_DATA+unlisted INSTANCE_QUERY_DATA',
 };
 
 type Bearer = Parameters<typeof permitOp>[0];

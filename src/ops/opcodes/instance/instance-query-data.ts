@@ -5,6 +5,7 @@
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, name, optional, parser } from '../../params.ts';
+import { readsListed } from '../../rights.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf, needInstance } from '../common/lookup.ts';
@@ -29,14 +30,7 @@ interface QueryParams {
 export const instanceQueryData: Opcode<QueryParams> = {
   id: 'OP_INSTANCE_QUERY_DATA',
   version: 1,
-  rights: {
-    public: false,
-    // The remote API's route builds this list, not the client, so the cast is safe.
-    permit: (check, op) => ({
-      ...op,
-      instances: (op['instances'] as unknown[]).map((word) => check.pinned('instance', 'read', word)),
-    }),
-  },
+  rights: readsListed('instance', 'instances'),
   parse,
   summary: () => summary('OP_INSTANCE_QUERY_DATA', null),
   locks: () => [],

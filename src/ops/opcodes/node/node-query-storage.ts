@@ -9,6 +9,7 @@ import { pool_kinds } from '../../../config/storage/pool-kinds.ts';
 import type { LvmReport } from '../../../drivers/storage/lvm/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { listOf, name, nullable, oneOf, optional, parser } from '../../params.ts';
+import { readsListed } from '../../rights.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf } from '../common/lookup.ts';
@@ -48,14 +49,7 @@ interface QueryParams {
 export const nodeQueryStorage: Opcode<QueryParams> = {
   id: 'OP_NODE_QUERY_STORAGE',
   version: 1,
-  rights: {
-    public: false,
-    // The remote API's route builds this list, not the client, so the cast is safe.
-    permit: (check, op) => ({
-      ...op,
-      nodes: (op['nodes'] as unknown[]).map((word) => check.pinned('node', 'read', word)),
-    }),
-  },
+  rights: readsListed('node', 'nodes'),
   parse(input) {
     const { output_fields, storage_type: type, ...rest } = parse(input);
     return { ...rest, fields: readFields(fields, output_fields), type };

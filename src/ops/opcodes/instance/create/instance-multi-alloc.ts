@@ -26,8 +26,9 @@ import { instanceCreate } from './instance-create.ts';
 const id = 'OP_INSTANCE_MULTI_ALLOC';
 const max_instances = 200;
 
+const instance_list = dicts(max_instances);
 const parse = parser({
-  instances: dicts(max_instances),
+  instances: instance_list,
   iallocator: nullable({ ...built_in_allocator }),
   opportunistic_locking: optional(flag, false),
   /** Turns a dry run into the survey of an import whose disks enter the cluster at this node. */
@@ -126,11 +127,11 @@ export const instanceMultiAlloc: Opcode<MultiAllocParams> = {
   rights: {
     public: false,
     permit(check, op) {
-      // The remote API's route builds this list, not the client, so the cast is safe.
-      const instances = op['instances'] as OpInput[];
+      const instances = (instance_list.read(op['instances']) ?? []) as readonly OpInput[];
       if (instances.length === 0) check.needAll('instance', 'create', id);
       check.needParams(op, ['instances']);
-      return { ...op, instances: instances.map(check.permitOp) };
+      // A list that cannot be read is passed on unchanged, so that `parse` says what is wrong with it.
+      return instances.length === 0 ? op : { ...op, instances: instances.map(check.permitOp) };
     },
   },
   parse(input) {
