@@ -23,7 +23,7 @@ import { host_fields, makePlan, needHost, type Plan, type Site } from './plan.ts
 import { type Report, reportLines } from './report.ts';
 import { Run } from './run.ts';
 import { withoutSecrets } from './secrets.ts';
-import { type BurninOptions, readSettings, skippedByOptions } from './settings.ts';
+import { type BurninOptions, isComplete, readSettings, skippedByOptions } from './settings.ts';
 import { awaitSupervisor, endSupervisor, needAllHosts, submitSupervisor } from './supervisor.ts';
 
 /** A cluster runs 20 jobs at once by default, and some of those must remain for its users. */
@@ -160,9 +160,7 @@ export async function burnin(session: Session, options: BurninOptions): Promise<
     ),
     warnings: run.warnings,
   };
-  // A run on some of the hosts or templates counts too, so that a new host can be tested alone.
-  const { nodes: _nodes, diskTemplate: _templates, ...steps } = settings;
-  if (report.passed && skippedByOptions(steps).length === 0) await recordPass(session, report);
+  if (report.passed && isComplete(settings)) await recordPass(session, report);
   if (session.globals.json) session.printJson(report);
   else session.printLines(['', ...reportLines(report)]);
   if (settings.keepInstances && run.guest_count > 0)

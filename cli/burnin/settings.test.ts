@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readSettings, skippedByOptions } from './settings.ts';
+import { isComplete, readSettings, skippedByOptions } from './settings.ts';
 
 const defaults = {
   diskSize: '64m',
@@ -39,4 +39,12 @@ test('the report names what each option leaves out', () => {
       skipped(options),
       parts.map((part) => `${part}, as requested`),
     );
+});
+
+test('a run on some nodes or templates is complete, unless it leaves out a step or tests no disk', () => {
+  const complete = (options) => isComplete(readSettings({ ...defaults, ...options }));
+  for (const options of [{}, { nodes: 'n1' }, { diskTemplate: 'file' }, { diskTemplate: 'diskless,file' }])
+    assert.equal(complete(options), true, JSON.stringify(options));
+  for (const options of [{ move: false }, { disks: false }, { diskTemplate: 'diskless' }])
+    assert.equal(complete(options), false, JSON.stringify(options));
 });

@@ -1,4 +1,5 @@
 /** Reads the options of `skein cluster burnin`, which tests the cluster with small temporary guests. */
+import { template_without_disks } from '../../src/config/disk-templates.ts';
 import { type KeyValues, parseHypervisorParams, parseKeyValues, parseWhole } from '../options/key-values.ts';
 import { typeHypervisorParams } from '../options/param-types.ts';
 import { parseSize } from '../options/sizes.ts';
@@ -132,4 +133,13 @@ export function skippedByOptions(settings: Settings): readonly string[] {
     settings.nics ? !settings.privateNetwork && 'a private network' : 'networks',
   ];
   return parts.flatMap((part) => (part ? `${part}, as requested` : []));
+}
+
+/**
+ * Whether a run that passes proves its hosts. A run on some of the hosts or templates counts too, so that a
+ * new host can be tested alone, but only if one of those templates has disks.
+ */
+export function isComplete({ nodes: _nodes, diskTemplate, ...steps }: Settings): boolean {
+  const has_disks = diskTemplate?.split(',').some((name) => name !== template_without_disks) ?? true;
+  return has_disks && skippedByOptions(steps).length === 0;
 }
