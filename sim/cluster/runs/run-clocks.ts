@@ -12,6 +12,8 @@ import { type QuietCluster, startQuietCluster } from './quiet-cluster.ts';
 import { settle } from './run-seed.ts';
 
 const month_s = 30 * 86_400;
+/** A clock that is wrong by a time zone shows a plausible time, unlike one that is wrong by years. */
+const hour_in_years = 1 / (365 * 24);
 
 function setClocks({ acts }: QuietCluster, hosts: readonly { name: string }[], years: number): void {
   for (const { name } of hosts) acts.perform({ do: 'wrong-clock', host: name, years });
@@ -108,6 +110,7 @@ export async function runClocks(seed: number, turn: Turn): Promise<void> {
     await oneHost(quiet, knobs, years);
     await oneBoot(quiet, knobs, years);
     await disarm(quiet, years);
+    await disarm(quiet, sign * hour_in_years);
     await failover(quiet, years);
     await settle(quiet.cluster, quiet.acts);
   }

@@ -4,6 +4,7 @@
  * which high availability is suspended ("disarmed"). The functions have no side effects.
  */
 
+import { type Lifetimes, lifetimeKey } from '../lifetimes/lifetime.ts';
 import type { Disarmed, HaParams, Meta, Node } from '../model.ts';
 import type { HeldLease } from './failover-timeout.ts';
 
@@ -42,8 +43,11 @@ export function isDisarmInEffect(meta: Meta | undefined, id: string | undefined)
 
 /**
  * Returns the seconds until HA is armed again automatically. This is an estimate, because it compares the
- * wall clocks of two hosts.
+ * wall clocks of two hosts. If they say that the period is over, what its lifetime has left is still to come.
  */
-export function disarmedLeft_s({ time, for_s }: Disarmed, wall_s: number): number {
-  return Math.round(Math.min(for_s, Math.max(0, time + for_s - wall_s)));
+export function disarmedLeft_s(state: Lifetimes, { id, time, for_s }: Disarmed, wall_s: number): number {
+  const by_clock_s = Math.min(for_s, time + for_s - wall_s);
+  const lifetime = state.get('lifetimes', lifetimeKey('disarm', id));
+  const by_count_s = lifetime ? lifetime.lasts_s - lifetime.passed_s : by_clock_s;
+  return Math.round(Math.max(0, by_clock_s > 0 ? Math.min(by_clock_s, by_count_s) : by_count_s));
 }

@@ -10,7 +10,7 @@ import { type Lifetime, type LifetimeKind, lifetimes_level } from './tables.ts';
 /** A host whose clock is behind by less than this accepts a credential that another host has just issued. */
 export const clock_tolerance_s = 15 * 60;
 
-interface Lifetimes {
+export interface Lifetimes {
   get(table: 'lifetimes', key: string): Lifetime | undefined;
 }
 

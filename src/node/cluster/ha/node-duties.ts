@@ -94,9 +94,9 @@ export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource)
 }
 
 /**
- * Switches HA on again when the period for which it was switched off (disarmed) ends. The leader reads the
- * remaining time from the wall clock once, when it first sees the period, and then counts it down on its own
- * monotonic clock. The period also ends when its replicated count of elapsed time (`lifetimes`) is over.
+ * Switches HA on again when the period for which it was switched off (disarmed) ends, which its lifetime
+ * decides. Below the feature level of lifetimes, the leader reads the remaining time from the wall clock
+ * once, when it first sees the period, and then counts it down on its own monotonic clock.
  */
 export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
   const { env, state } = ports;
@@ -113,7 +113,8 @@ export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
       disarming = { id, until_ms: env.now_ms() + (for_s - passed_s) * 1_000 };
     }
     const lifetime = state.get('lifetimes', lifetimeKey('disarm', id));
-    if (env.now_ms() < disarming.until_ms && !(lifetime && isOver(lifetime))) return;
+    const is_over = lifetime ? isOver(lifetime) : env.now_ms() >= disarming.until_ms;
+    if (!is_over) return;
     await attempt(ports, 'arming', async () => {
       await ports.propose({ type: 'ha-arm', time: env.wall_s(), id });
       env.log('warn', 'HA is armed again: the disarm period has ended');

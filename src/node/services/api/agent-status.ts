@@ -189,6 +189,6 @@ export async function startStatusPage(
 export function haNotice(member: Member): string {
   const disarmed = member.state.get('meta', meta_key)?.disarmed;
   if (disarmed === undefined) return member.repairHeld();
-  const minutes = Math.ceil(disarmedLeft_s(disarmed, member.env.wall_s()) / 60);
+  const minutes = Math.ceil(disarmedLeft_s(member.state, disarmed, member.env.wall_s()) / 60);
   return `high availability is disarmed for another ${minutes} min: instances on a failed node do not fail over (to re-enable it: skein ha arm)`;
 }

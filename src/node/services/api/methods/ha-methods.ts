@@ -38,7 +38,7 @@ export const ha_methods = {
       return {
         too_few: tooFewHosts(nodes) || tooSmallPool(state.get('cluster', 'cluster')!),
         held: member.repairHeld(),
-        disarmed: disarmed ? { left_s: disarmedLeft_s(disarmed, member.env.wall_s()) } : null,
+        disarmed: disarmed ? { left_s: disarmedLeft_s(state, disarmed, member.env.wall_s()) } : null,
         unconfirmed: nodes.filter((node) => node.disarmed !== undefined).map(({ name }) => name),
         shut_down: nodes.filter((node) => node.returns !== undefined).map(({ name }) => name),
         jobs: jobsInTheWay(state),
