@@ -29,22 +29,23 @@ export interface KeptSource {
   readonly added: readonly string[];
 }
 
+const currentNode = (state: StateView, instance: Instance): Node =>
+  needNode(state, switchedTo(state, instance) ?? instance.owner.node);
+
+const mayBecomeLastReplica = (state: StateView, { disks }: Instance, node: Node): boolean =>
+  levelHas(clusterOf(state).feature_level, 'a failover to a replica that is out of sync') &&
+  isOutOfSyncOn(
+    disks.flatMap((uuid) => state.get('disks', uuid) ?? []),
+    node.uuid,
+  );
+
 /**
  * Whether `node` has an out-of-sync replica that is not going to be resynced, because the node with the
  * current replica is lost or the replicas are known to differ.
  */
-function isLastReplica(state: StateView, instance: Instance, node: Node): boolean {
-  const { disks, owner } = instance;
-  return (
-    levelHas(clusterOf(state).feature_level, 'a failover to a replica that is out of sync') &&
-    (isLost(needNode(state, switchedTo(state, instance) ?? owner.node)) ||
-      recordedDifference(state, instance) !== null) &&
-    isOutOfSyncOn(
-      disks.flatMap((uuid) => state.get('disks', uuid) ?? []),
-      node.uuid,
-    )
-  );
-}
+const isLastReplica = (state: StateView, instance: Instance, node: Node): boolean =>
+  mayBecomeLastReplica(state, instance, node) &&
+  (isLost(currentNode(state, instance)) || recordedDifference(state, instance) !== null);
 
 /**
  * Returns the warning about the data that the replica on `node` may lack, and the disks that it does not
@@ -72,9 +73,13 @@ export function keptSource(state: StateView, instance: Instance, node: Node): Ke
   const replica = all.find((each) => each.node === node.uuid);
   if (replica === undefined) {
     const holders = all.map((each) => needNode(state, each.node).name);
+    const expected = all.length === 0 ? 'no node has one' : `expected ${holders.join(' or ')}`;
+    const later = mayBecomeLastReplica(state, instance, node)
+      ? `; its out-of-sync replica can be used once node ${currentNode(state, instance).name} is lost`
+      : '';
     throw new OpError(
       'OpPrereqError',
-      `node ${node.name} has no kept replica of instance ${instance.name}: ${all.length === 0 ? 'no node has one' : `expected ${holders.join(' or ')}`}`,
+      `node ${node.name} has no kept replica of instance ${instance.name}: ${expected}${later}`,
       'wrong_state',
     );
   }
