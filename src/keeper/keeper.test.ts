@@ -1,7 +1,16 @@
 /** Tests the keeper as a real process. `sleep` plays the guests, and the test process plays the agent. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -254,6 +263,35 @@ test('with a hung disk, the keeper still fences guests, and refuses the master I
     await until('the fence falls all the same', async () => (await client.list()).length === 0);
     closeSync(openSync(pipe, 'r'));
     await refused;
+  }));
+
+test('the keeper keeps answering while the log of a process hangs, and does not need that log', () =>
+  withKeeper(async (harness) => {
+    const { client } = await harness.agent();
+    const spec = (log_file: string) =>
+      harness.spec('gate', {
+        argv: ['sh', '-c', 'echo started; exec sleep 3600'],
+        protected: false,
+        log_may_hang: true,
+        log_file,
+      });
+    const pipe = join(harness.dir, 'hung.log');
+    execFileSync('mkfifo', [pipe]);
+    const refused = assert.rejects(client.spawn(spec(pipe)), /could not be started.*see .*hung\.log/);
+    await until('the process is listed', async () => (await client.list()).length === 1);
+    await client.kill('guest/gate', 5000);
+    await refused;
+
+    await client.spawn(spec('/no/such/directory/gate.log'));
+    await client.kill('guest/gate', 5000);
+
+    const log = join(harness.dir, 'gate.log');
+    for (const text of ['started\n', 'started\nstarted\n']) {
+      await client.spawn(spec(log));
+      await until('the output is in the log', () => readFileSync(log, 'utf8') === text);
+      await client.kill('guest/gate', 5000);
+    }
+    assert.equal(statSync(log).mode & 0o777, 0o600);
   }));
 
 for (const signal of ['SIGKILL', 'SIGSTOP'])

@@ -17,13 +17,20 @@ const script_name = 'skein-launch';
 
 /**
  * Nothing variable is inserted into this script. $1 is the keeper's pid, $2 is the path of `cgroup.procs` or
- * empty, and the other arguments are the guest's command.
+ * empty, $3 is a log that the script must open or empty, and the other arguments are the guest's command.
+ * With `command`, a log that cannot be opened does not end the shell.
  */
 const script = `${launch_marker}[ "$PPID" = "$1" ] || exit 125
 if [ -n "$2" ]; then echo 0 > "$2" || exit 125; fi
 read -r score < /proc/self/oom_score_adj
 case $score in -*) echo 0 > /proc/self/oom_score_adj ;; esac
-shift 2
+if [ -n "$3" ]; then
+  mask=$(umask)
+  umask 077
+  command exec >> "$3" 2>&1
+  umask "$mask"
+fi
+shift 3
 exec "$@"`;
 
 /** Returns the path of `setpriv`, or null if it is not in the search path. */
@@ -43,6 +50,7 @@ export function findSetpriv(path: string | undefined): string | null {
 export function launchArguments(
   keeper_pid: number,
   group_dir: string,
+  log_file: string,
   argv: readonly string[],
 ): readonly string[] {
   const procs = group_dir === '' ? '' : join(group_dir, 'cgroup.procs');
@@ -56,6 +64,7 @@ export function launchArguments(
     script_name,
     String(keeper_pid),
     procs,
+    log_file,
     ...argv,
   ];
 }

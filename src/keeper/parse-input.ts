@@ -125,6 +125,7 @@ function processSpec(value: unknown): ProcessSpec {
     env,
     cwd: string(fields, 'cwd'),
     log_file: string(fields, 'log_file'),
+    ...(fields.log_may_hang === true && { log_may_hang: true }),
     protected: boolean(fields, 'protected'),
     ...(fields.untied === undefined ? {} : { untied: boolean(fields, 'untied') }),
     ...(fields.needs_drain === true && { needs_drain: true }),

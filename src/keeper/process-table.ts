@@ -44,7 +44,15 @@ export interface ProcessExit {
 interface Entry {
   readonly spec: Pick<
     ProcessSpec,
-    'name' | 'tag' | 'protected' | 'log_file' | 'untied' | 'domain' | 'needs_drain' | 'devices'
+    | 'name'
+    | 'tag'
+    | 'protected'
+    | 'log_file'
+    | 'log_may_hang'
+    | 'untied'
+    | 'domain'
+    | 'needs_drain'
+    | 'devices'
   >;
   readonly child: Pick<ChildProcess, 'pid' | 'kill'>;
   readonly group: group.FreezerGroup;
@@ -211,12 +219,14 @@ export class ProcessTable {
     const sockets = spec.holds_sockets === true ? this.#socketsOf(spec.name) : null;
     const { stdio = [], argv = [] } = sockets?.inheritance() ?? {};
     if (spec.domain) this.#options.domains.add(spec.domain.uuid);
-    const log_fd = openSync(spec.log_file, 'w', 0o600);
+    const late_log = spec.log_may_hang ? spec.log_file : '';
+    const log_fd = openSync(spec.log_may_hang ? '/dev/null' : spec.log_file, 'w', 0o600);
     const freezer_group = group.createGroup(this.#options.freezer, spec.name);
     let child: ChildProcess;
     try {
       setCpuset(freezer_group.dir, spec.cpuset);
-      child = spawnChild(setpriv, launchArguments(process.pid, freezer_group.dir, [...spec.argv, ...argv]), {
+      const command = launchArguments(process.pid, freezer_group.dir, late_log, [...spec.argv, ...argv]);
+      child = spawnChild(setpriv, command, {
         cwd: spec.cwd,
         env: { ...env, ...spec.env },
         detached: true,
@@ -273,7 +283,7 @@ export class ProcessTable {
         const entry = this.#entries.get(spec.name);
         const how = entry?.ended ?? null;
         throw new Error(
-          `${spec.name} could not be started (${how?.signal ?? `status ${how?.code ?? 'unknown'}`}): ${readTail(spec.log_file)}`,
+          `${spec.name} could not be started (${how?.signal ?? `status ${how?.code ?? 'unknown'}`}): ${readTail(spec)}`,
         );
       }
       if (waited_ms > launch_timeout_ms) {
@@ -537,9 +547,9 @@ export class ProcessTable {
       this.#options.domains.remove(entry.spec.domain.uuid);
     }
     this.#entries.delete(entry.spec.name);
-    const { name, tag, log_file } = entry.spec;
+    const { name, tag } = entry.spec;
     const how = entry.ended ?? { code: null, signal: null };
-    this.#options.onExit({ name, tag, ...how, log_tail: readTail(log_file) });
+    this.#options.onExit({ name, tag, ...how, log_tail: readTail(entry.spec) });
   }
 }
 
@@ -555,10 +565,11 @@ function isFullyPaused(entry: Entry): boolean {
   return isGroupPaused(entry) && isDomainPaused(entry);
 }
 
-/** Returns the end of a log file, or the reason why it cannot be read. */
-function readTail(path: string): string {
+/** Returns the end of a process's log, or the reason why it cannot be read. */
+function readTail({ log_file, log_may_hang }: Entry['spec']): string {
+  if (log_may_hang) return `(see ${log_file})`;
   try {
-    const fd = openSync(path, 'r');
+    const fd = openSync(log_file, 'r');
     try {
       const { size } = fstatSync(fd);
       const buffer = Buffer.alloc(Math.min(size, log_tail_bytes));

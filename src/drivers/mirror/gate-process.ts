@@ -69,6 +69,7 @@ export function createGateProcess(options: GateOptions): GateProcess {
       env: { PATH: default_path, LC_ALL: 'C', UV_THREADPOOL_SIZE: String(gate_threads) },
       cwd: '/',
       log_file: join(options.log_dir, 'gate.log'),
+      log_may_hang: true,
       protected: false,
       holds_sockets: true,
     });

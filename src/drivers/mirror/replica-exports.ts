@@ -85,6 +85,7 @@ async function startExport(options: ExportOptions, spec: MirrorSpec): Promise<st
     env: { PATH: default_path, LC_ALL: 'C', GLIBC_TUNABLES: malloc_tunables },
     cwd: '/',
     log_file: join(options.log_dir, `export-${spec.disk}.log`),
+    log_may_hang: true,
     protected: false,
   });
   const deadline_ms = steadyMs() + start_timeout_ms;

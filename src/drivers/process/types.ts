@@ -66,6 +66,12 @@ export interface ProcessSpec {
   /** The file for stdout and stderr. It is truncated when the process starts. */
   readonly log_file: string;
   /**
+   * True if `log_file` is not in memory. A keeper that waited for it would let the watchdog reset the host,
+   * so the process opens it itself, appends to it, and runs without it if that fails. Old keepers ignore
+   * this.
+   */
+  readonly log_may_hang?: boolean;
+  /**
    * If true, the process may run only while the node has a lease, the leader's time-limited permission to run
    * guests that can fail over. The keeper freezes and kills it when the lease has expired.
    */
