@@ -52,12 +52,12 @@ export const clock_mutants: readonly Mutant[] = [
   }),
   mutant('clock-arms-ha', 'A new leader whose clock is ahead arms HA during maintenance.', {
     file: duties,
-    find: 'lifetime ? isOver(lifetime) : env.now_ms()',
-    replace: '(lifetime && isOver(lifetime)) || env.now_ms()',
+    find: 'lifetime ? 0 : ',
+    replace: '',
   }),
   mutant('disarm-restarts-with-each-leader', 'Under a wrong clock, HA stays disarmed while leaders change.', {
     file: duties,
-    find: 'lifetime ? isOver(lifetime) : ',
+    find: ' && !(lifetime && isOver(lifetime))',
     replace: '',
   }),
   mutant('clock-archives-jobs', 'A leader whose clock is ahead takes all ended jobs out of the queue.', {

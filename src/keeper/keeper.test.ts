@@ -286,11 +286,10 @@ test('the keeper keeps answering while the log of a process hangs, and does not 
     await client.kill('guest/gate', 5000);
 
     const log = join(harness.dir, 'gate.log');
-    for (const text of ['started\n', 'started\nstarted\n']) {
-      await client.spawn(spec(log));
-      await until('the output is in the log', () => readFileSync(log, 'utf8') === text);
-      await client.kill('guest/gate', 5000);
-    }
+    writeFileSync(log, 'crashed\n');
+    await client.spawn(spec(log));
+    await until('the output is in the log', () => readFileSync(log, 'utf8') === 'started\n');
+    assert.equal(readFileSync(`${log}.1`, 'utf8'), 'crashed\n');
     assert.equal(statSync(log).mode & 0o777, 0o600);
   }));
 

@@ -25,9 +25,10 @@ if [ -n "$2" ]; then echo 0 > "$2" || exit 125; fi
 read -r score < /proc/self/oom_score_adj
 case $score in -*) echo 0 > /proc/self/oom_score_adj ;; esac
 if [ -n "$3" ]; then
+  if [ -s "$3" ]; then mv -f -- "$3" "$3.1"; fi
   mask=$(umask)
   umask 077
-  command exec >> "$3" 2>&1
+  command exec > "$3" 2>&1
   umask "$mask"
 fi
 shift 3

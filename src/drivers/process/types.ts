@@ -67,8 +67,8 @@ export interface ProcessSpec {
   readonly log_file: string;
   /**
    * True if `log_file` is not in memory. A keeper that waited for it would let the watchdog reset the host,
-   * so the process opens it itself, appends to it, and runs without it if that fails. Old keepers ignore
-   * this.
+   * so the process opens it itself, and runs without it if that fails. The keeper does not read it either,
+   * so the former log is kept with the suffix `.1`. Old keepers ignore this.
    */
   readonly log_may_hang?: boolean;
   /**

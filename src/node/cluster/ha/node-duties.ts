@@ -94,9 +94,9 @@ export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource)
 }
 
 /**
- * Switches HA on again when the period for which it was switched off (disarmed) ends, which its lifetime
- * decides. Below the feature level of lifetimes, the leader reads the remaining time from the wall clock
- * once, when it first sees the period, and then counts it down on its own monotonic clock.
+ * Switches HA on again when the period for which it was switched off (disarmed) ends. That is when its
+ * lifetime is over, or when this leader has counted it down on its own monotonic clock. Only below the
+ * feature level of lifetimes does the leader ask the wall clock how much of the period has already passed.
  */
 export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
   const { env, state } = ports;
@@ -105,16 +105,15 @@ export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
     const disarmed = state.get('meta', meta_key)?.disarmed;
     if (disarmed === undefined) return;
     const { id, time, for_s } = disarmed;
+    const lifetime = state.get('lifetimes', lifetimeKey('disarm', id));
     if (disarming?.id !== id) {
       // A wall clock that is more than a day past the period's end is taken to be wrong, and the whole period
       // is counted from now. Otherwise it would arm HA in the middle of the administrator's work.
-      const wall_passed_s = env.wall_s() - time;
+      const wall_passed_s = lifetime ? 0 : env.wall_s() - time;
       const passed_s = wall_passed_s > for_s + 86_400 ? 0 : Math.min(for_s, Math.max(0, wall_passed_s));
       disarming = { id, until_ms: env.now_ms() + (for_s - passed_s) * 1_000 };
     }
-    const lifetime = state.get('lifetimes', lifetimeKey('disarm', id));
-    const is_over = lifetime ? isOver(lifetime) : env.now_ms() >= disarming.until_ms;
-    if (!is_over) return;
+    if (env.now_ms() < disarming.until_ms && !(lifetime && isOver(lifetime))) return;
     await attempt(ports, 'arming', async () => {
       await ports.propose({ type: 'ha-arm', time: env.wall_s(), id });
       env.log('warn', 'HA is armed again: the disarm period has ended');
