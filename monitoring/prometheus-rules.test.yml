@@ -56,10 +56,17 @@ tests:
       - { series: 'up{job="s",instance="host3:5080"}', values: '1x60' }
       - { series: 'skein_problems{job="s",instance="a",kind="disk-missing",severity="critical",type="instance",name="web"}', values: '1x60' }
       - { series: 'skein_problems{job="s",instance="a",kind="node-lost",severity="critical",type="node",name="n2"}', values: '1x60' }
+      - { series: 'skein_problems{job="s",instance="a",kind="backup-failed",severity="warning",type="instance",name="web"}', values: '1x60' }
+      - { series: 'skein_problems{job="s",instance="a",kind="backup-failed",severity="warning",type="cluster",name="lab"}', values: '1x60' }
     alert_rule_test:
       - eval_time: 40m
         alertname: SkeinProblem
         exp_alerts:
+          - exp_labels: { severity: warning, job: s, kind: backup-failed, type: cluster, name: lab }
+            exp_annotations:
+              summary: The cluster lab has a problem of the kind backup-failed.
+              runbook: /usr/share/doc/skein/reference/alerts.md
+              runbook_url: https://host3:5080/ui/manual/reference/alerts.html
           - exp_labels: { severity: critical, job: s, kind: disk-missing, type: instance, name: web }
             exp_annotations:
               summary: The instance web has a problem of the kind disk-missing.

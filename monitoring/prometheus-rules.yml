@@ -45,7 +45,7 @@ groups:
 
       # This covers the problems that no other rule reports.
       - alert: SkeinProblem
-        expr: max by (job, kind, severity, type, name) (skein_problems{kind!~"node-(lost|fenced|unreachable|degraded|returning)|instance-(down|unknown|paused|disk-full)|replica-(out-of-sync|missing|unreachable)|backup-.*|pool-nearly-full|quorum-lost|start-check-failing|path-failing|host-changed|directory-nearly-full|work-stalled|writes-at-risk|data-directory-restored|service-failing"}) > 0
+        expr: max by (job, kind, severity, type, name) (skein_problems{kind!~"node-(lost|fenced|unreachable|degraded|returning)|instance-(down|unknown|paused|disk-full)|replica-(out-of-sync|missing|unreachable)|backup-.*|pool-nearly-full|quorum-lost|start-check-failing|path-failing|host-changed|directory-nearly-full|work-stalled|writes-at-risk|data-directory-restored|service-failing"} or skein_problems{kind=~"backup-.*", type="cluster"}) > 0
         for: 2m
         annotations:
           summary: 'The {{ $labels.type }} {{ $labels.name }} has a problem of the kind {{ $labels.kind }}.'
