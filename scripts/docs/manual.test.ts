@@ -146,7 +146,7 @@ test('pages that the source names exist', () => {
 
 test('no part of the manual has grown beyond its number of words', () => {
   // Together, the limits are 175,000 words. A limit for each page would only move text to other pages.
-  const max_words = { '.': 5_400, guide: 41_990, runbooks: 9_380, reference: 85_380, internals: 32_850 };
+  const max_words = { '.': 5_330, guide: 41_990, runbooks: 9_380, reference: 85_450, internals: 32_850 };
   const too_long = Object.entries(max_words).flatMap(([folder, limit]) => {
     const text = globSync(`docs/${folder}/*.md`, { cwd: root }).map(read).join('\n');
     const words = text.match(/\S+/g)!.length;

@@ -16,7 +16,7 @@ function metricTable(metrics: readonly Metric<never>[]): string {
 
 export function metricsPage(): string {
   return page('Prometheus metrics', [
-    '[Monitoring](../guide/monitoring.md#collect-metrics-with-prometheus) shows how to scrape them. The label `name` is the name of an instance.',
+    '[Monitoring](../guide/monitoring.md#collect-metrics-with-prometheus) shows how to scrape them. Except in `skein_problems`, the label `name` is the name of an instance.',
     '## The cluster',
     'Every node serves these at `/skein/v1/metrics`, with the same values.',
     metricTable(cluster_metrics),

@@ -114,7 +114,7 @@ export const entry = defineProblems({
   kinds: {
     'instance-down': {
       meaning:
-        'The instance should run and does not, or its storage hangs. It is a warning if the stop is planned. The alert follows after 5 s if its node is lost and no repair has begun.',
+        'The instance should run and does not, or its storage hangs. It is a warning if the stop is planned. The alert follows after 5 s if its node is lost or its storage hangs, and no repair has begun.',
       remedy: 'Follow `skein instance why`.',
       severity: 'critical',
       alert_after_s: usual_delay_s,

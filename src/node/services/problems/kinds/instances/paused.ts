@@ -55,7 +55,7 @@ export const entry = defineProblems({
   kinds: {
     'instance-paused': {
       meaning:
-        'The guest has a process, but [does not run](kvm.md#run-states). It is a warning if a job may have paused it, if its monitor does not answer, or if it was started paused, which counts as maintenance.',
+        'The guest has a process, but [does not run](kvm.md#run-states). It is a warning if a job may have paused it, if its monitor does not answer, or if it was started paused, which counts as maintenance. During a job, the alert waits longer.',
       remedy: 'Resume or restart it.',
       severity: 'critical',
       alert_after_s: 20,

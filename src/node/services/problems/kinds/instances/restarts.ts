@@ -127,7 +127,8 @@ export const entry = defineProblems({
   kinds: {
     'instance-failover': {
       ...event,
-      meaning: 'In the last 10 minutes, an automatic failover has restarted the instance on another node.',
+      meaning:
+        'In the last 10 minutes, an automatic failover has restarted the instance on another node, or repair has reinstalled it.',
       remedy: 'Check its services.',
     },
     'instance-crashed': {

@@ -101,7 +101,7 @@ const kinds = {
   },
   'node-fenced': {
     ...lost,
-    meaning: 'The cluster has powered a host off.',
+    meaning: 'The cluster has powered a host off. During maintenance, that is a warning.',
     remedy: 'Repair the host, and start it.',
   },
   'node-unreachable': {
@@ -122,7 +122,7 @@ const kinds = {
   },
   'node-unchecked': {
     meaning:
-      'A node sends heartbeats, but has failed to answer `cluster verify`. In the background, the same failure is `work-stalled`.',
+      'A node sends heartbeats, but has failed to answer `cluster verify`. The alert for that is `work-stalled`.',
     remedy: 'Look for storage or programs that hang.',
     severity: 'warning',
     alert_after_s: 0,

@@ -116,7 +116,7 @@ export const entry = defineProblems({
     'storage-unusable': {
       ...common,
       meaning:
-        'A directory, pool or volume group is missing, damaged or not shared, and no other problem says so. It is a warning if no disk needs it.',
+        'A directory, pool or volume group is missing, damaged or not shared, and no other problem says so. It is a warning for a directory that no disk needs, unless it hangs.',
       remedy: 'Repair or mount it.',
     },
     'storage-full': {

@@ -81,7 +81,7 @@ export const entry = defineProblems({
   kinds: {
     'pool-nearly-full': {
       ...common,
-      meaning: `A directory, volume group or shared pool is ${warning_percent} % full, or a thin pool 80 %. It is critical from ${critical_percent} %.`,
+      meaning: `A directory, volume group or shared pool is ${warning_percent} % full, or a thin pool 80 %, which is then checked instead of its group. It is critical from ${critical_percent} %.`,
       remedy: 'Add space, or move or remove disks.',
       code: 'EPOOLSPACE',
       // It becomes an error when the inspection finds that guests are about to be paused.

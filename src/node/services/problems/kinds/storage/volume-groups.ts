@@ -94,7 +94,7 @@ export const entry = defineProblems({
   kinds: {
     'exclusive-storage-violated': {
       meaning:
-        'With exclusive storage, a disk has no spindle count, or the physical volumes of a group differ in size.',
+        'With exclusive storage, a disk has no spindle count or an unsupported template, or the physical volumes of a group differ in size.',
       remedy: 'Use equal volumes, and disks with spindles.',
       severity: 'warning',
       alert_after_s: inspection_delay_s,
