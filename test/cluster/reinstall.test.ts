@@ -84,7 +84,10 @@ test('a reinstalled host takes its former place', { timeout: 600_000 }, async (t
   await t.test('a replica that is out of sync is not used while the primary node is up', async () => {
     await skein('instance activate-disks only');
     const { stderr } = await cli(lab, 'n1', 'instance failover -f --from-kept-replica -n n3 only'.split(' '));
-    assert.match(stderr, /n3 has no kept replica .* can be used once node \w+ is lost/);
+    assert.match(
+      stderr,
+      /n3 has no kept replica .* lacks the latest writes, and can be used only if node \w+ is lost/,
+    );
   });
 
   await t.test('the old system is no member any more', async () => {

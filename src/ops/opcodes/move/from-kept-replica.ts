@@ -75,7 +75,7 @@ export function keptSource(state: StateView, instance: Instance, node: Node): Ke
     const holders = all.map((each) => needNode(state, each.node).name);
     const expected = all.length === 0 ? 'no node has one' : `expected ${holders.join(' or ')}`;
     const later = mayBecomeLastReplica(state, instance, node)
-      ? `; its out-of-sync replica can be used once node ${currentNode(state, instance).name} is lost`
+      ? `; its out-of-sync replica lacks the latest writes, and can be used only if node ${currentNode(state, instance).name} is lost`
       : '';
     throw new OpError(
       'OpPrereqError',
