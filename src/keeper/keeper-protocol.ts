@@ -28,8 +28,10 @@ export const keeper_protocol_version = 1;
  *   systemd unit, and can use an IPMI watchdog.
  * - 3: It holds the guests during a slow restart of the agent.
  * - 4: It holds them whenever the agent is missing.
+ * - 5: It does not wait for the log directory or for the records of Xen domains, and supports devices that
+ *   are passed through.
  */
-export const keeper_revision = 4;
+export const keeper_revision = 5;
 
 /** Agent to keeper. Requests carry `id` and are answered by `reply`. */
 export type ToKeeper =

@@ -4,8 +4,10 @@ import { execFileSync } from 'node:child_process';
 import {
   closeSync,
   existsSync,
+  mkdirSync,
   mkdtempSync,
   openSync,
+  readdirSync,
   readFileSync,
   rmSync,
   statSync,
@@ -15,6 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { bootTimeMs } from './boot-clock.ts';
+import { detectFreezer } from './freezer.ts';
 import { procStat } from './proc-stat.ts';
 import { isDead, KeeperHarness, until } from './testing/keeper-harness.ts';
 
@@ -265,7 +268,7 @@ test('with a hung disk, the keeper still fences guests, and refuses the master I
     await refused;
   }));
 
-test('the keeper keeps answering while the log of a process hangs, and does not need that log', () =>
+test('the keeper keeps answering while a log hangs, and starts a process whose log cannot be created', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
     const spec = (log_file: string) =>
@@ -391,4 +394,45 @@ test('the keeper inhibits sleep and asks for real-time priority, which guests do
   const inhibitor = Number(readFileSync(join(bin, 'pid'), 'utf8'));
   await until('it ends with the keeper', () => isDead(inhibitor));
   rmSync(bin, { recursive: true });
+});
+
+test('the keeper keeps answering while the record of a Xen domain hangs, and starts no unrecorded domain', async (t) => {
+  const bin = mkdtempSync(join(tmpdir(), 'xl-'));
+  t.after(() => rmSync(bin, { recursive: true }));
+  const dom0 = 'Domain-0 0 1024 1 r----- 1.0 00000000-0000-0000-0000-000000000000 - -';
+  writeFileSync(join(bin, 'xl'), `#!/bin/sh\necho Name\necho '${dom0}'\n`, { mode: 0o755 });
+  const harness = await KeeperHarness.start({ PATH: `${bin}:${process.env.PATH}` });
+  t.after(() => harness.close());
+  const { client } = await harness.agent();
+  const uuid = '11111111-2222-3333-4444-555555555555';
+  const started = join(harness.dir, 'started');
+  const spec = harness.spec('xen', {
+    argv: ['sh', '-c', `: > ${started}; exec sleep 3600`],
+    protected: false,
+    domain: { uuid, hypervisor: 'xen-pvm' },
+  });
+  const records = join(harness.dir, 'data', 'domains');
+  const record = join(records, `1.${uuid}`);
+  if (detectFreezer(join(harness.dir, 'data'), process.getuid?.() ?? -1).kind === 'signals')
+    return assert.rejects(client.spawn(spec), /needs cgroups/);
+
+  mkdirSync(records);
+  execFileSync('mkfifo', [record]);
+  const refused = assert.rejects(client.spawn(spec), /could not be started/);
+  await until('the process is listed', async () => (await client.list()).length === 1);
+  await client.kill('guest/xen', 5000);
+  await refused;
+  assert.equal(existsSync(started), false);
+  await until('the record is removed', () => !existsSync(record));
+
+  await client.spawn(spec);
+  assert.equal(readdirSync(records).length, 1);
+  await client.kill('guest/xen', 5000);
+  await until('the record is removed', () => readdirSync(records).length === 0);
+
+  rmSync(records, { recursive: true });
+  rmSync(started, { force: true });
+  writeFileSync(records, '');
+  await assert.rejects(client.spawn(spec), /could not be started.*domains/s);
+  assert.equal(existsSync(started), false);
 });

@@ -363,7 +363,7 @@ export class Keeper {
    */
   async #sendRelease(tags: readonly string[], timeout_ms?: number): Promise<void> {
     await flushDisks();
-    const signed = signRelease(dirname(this.#options.file_path), await this.#release(tags));
+    const signed = await signRelease(dirname(this.#options.file_path), await this.#release(tags));
     this.#options.log('guests stopped and their release signed', { tags });
     const told = await tellRelease(signed, this.#peers.urls, timeout_ms);
     this.#options.log(told ? 'released' : 'no other node accepted the release', { tags });

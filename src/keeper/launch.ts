@@ -17,8 +17,8 @@ const script_name = 'skein-launch';
 
 /**
  * Nothing variable is inserted into this script. $1 is the keeper's pid, $2 is the path of `cgroup.procs` or
- * empty, $3 is a log that the script must open or empty, and the other arguments are the guest's command.
- * With `command`, a log that cannot be opened does not end the shell.
+ * empty, $3 and $4 are the {@link LaunchFiles}, and the other arguments are the guest's command. With
+ * `command`, a log that cannot be opened does not end the shell.
  */
 const script = `${launch_marker}[ "$PPID" = "$1" ] || exit 125
 if [ -n "$2" ]; then echo 0 > "$2" || exit 125; fi
@@ -31,8 +31,19 @@ if [ -n "$3" ]; then
   command exec > "$3" 2>&1
   umask "$mask"
 fi
-shift 3
+if [ -n "$4" ]; then mkdir -p -- "\${4%/*}" && true > "$4" || exit 125; fi
+shift 4
 exec "$@"`;
+
+/**
+ * Files on storage that may hang. The script creates them, because the watchdog would reset the host if the
+ * keeper waited for them. An empty name stands for no file.
+ */
+export interface LaunchFiles {
+  readonly log: string;
+  /** The record of a Xen domain. The program does not start without it. */
+  readonly record: string;
+}
 
 /** Returns the path of `setpriv`, or null if it is not in the search path. */
 export function findSetpriv(path: string | undefined): string | null {
@@ -51,7 +62,7 @@ export function findSetpriv(path: string | undefined): string | null {
 export function launchArguments(
   keeper_pid: number,
   group_dir: string,
-  log_file: string,
+  { log, record }: LaunchFiles,
   argv: readonly string[],
 ): readonly string[] {
   const procs = group_dir === '' ? '' : join(group_dir, 'cgroup.procs');
@@ -65,7 +76,8 @@ export function launchArguments(
     script_name,
     String(keeper_pid),
     procs,
-    log_file,
+    log,
+    record,
     ...argv,
   ];
 }

@@ -58,6 +58,8 @@ interface Entry {
   readonly group: group.FreezerGroup;
   readonly ready: Promise<{ readonly pid: number }>;
   readonly domain?: XenDomain;
+  /** The file that tells the next keeper about the domain. */
+  readonly record?: string;
   /** Resolves when the Xen domain is gone. It is set when the process is killed or exits. */
   destroyed?: Promise<void>;
   /** The guest's storage prevents its pending writes from reaching the host that takes the instance over. */
@@ -218,14 +220,14 @@ export class ProcessTable {
     }
     const sockets = spec.holds_sockets === true ? this.#socketsOf(spec.name) : null;
     const { stdio = [], argv = [] } = sockets?.inheritance() ?? {};
-    if (spec.domain) this.#options.domains.add(spec.domain.uuid);
-    const late_log = spec.log_may_hang ? spec.log_file : '';
+    const record = spec.domain ? this.#options.domains.fileFor(spec.domain.uuid) : '';
+    const files = { log: spec.log_may_hang ? spec.log_file : '', record };
     const log_fd = openSync(spec.log_may_hang ? '/dev/null' : spec.log_file, 'w', 0o600);
     const freezer_group = group.createGroup(this.#options.freezer, spec.name);
     let child: ChildProcess;
     try {
       setCpuset(freezer_group.dir, spec.cpuset);
-      const command = launchArguments(process.pid, freezer_group.dir, late_log, [...spec.argv, ...argv]);
+      const command = launchArguments(process.pid, freezer_group.dir, files, [...spec.argv, ...argv]);
       child = spawnChild(setpriv, command, {
         cwd: spec.cwd,
         env: { ...env, ...spec.env },
@@ -245,7 +247,7 @@ export class ProcessTable {
     freezer_group.leader = { pid, start_ticks: procStat(pid)?.start_ticks ?? 0 };
     const exited = new Promise<void>((resolve) => child.once('exit', () => resolve()));
     const ready = this.#launched(spec, pid, exited);
-    const domain = spec.domain && { domain: new XenDomain(spec.domain.uuid, this.#options.log) };
+    const domain = spec.domain && { domain: new XenDomain(spec.domain.uuid, this.#options.log), record };
     const entry: Entry = { spec, child, group: freezer_group, ready, ...domain, ...untouched };
     this.#entries.set(spec.name, entry);
     child.once('exit', (code, signal) => this.#ended(entry, code, signal));
@@ -542,9 +544,9 @@ export class ProcessTable {
       });
       while (await isFileBusy(path)) await sleep(timers, longest_poll_ms);
     }
-    if (entry.spec.domain) {
+    if (entry.record !== undefined) {
       await entry.destroyed;
-      this.#options.domains.remove(entry.spec.domain.uuid);
+      this.#options.domains.remove(entry.record);
     }
     this.#entries.delete(entry.spec.name);
     const { name, tag } = entry.spec;

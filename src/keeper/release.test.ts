@@ -40,10 +40,10 @@ test('a signed release is valid only for the node that signed it', async (t) => 
     boot: 1,
   });
   const release = { node: 'node-4', boot: 1, epochs: [{ uuid: 'web', epoch: 3 }] };
-  const signed = signRelease(dir, release);
+  const signed = await signRelease(dir, release);
   assert.deepEqual(await checkRelease(state, signed), release);
   assert.equal(await checkRelease(state, { ...signed, text: signed.text.replace('3', '4') }), null);
-  assert.equal(await checkRelease(state, signRelease(dir, { ...release, node: 'node-7' })), null);
+  assert.equal(await checkRelease(state, await signRelease(dir, { ...release, node: 'node-7' })), null);
   for (const wrong of [null, 'x', { text: '{', signature: '' }, { text: '{}', signature: '' }])
     assert.equal(await checkRelease(state, wrong), null);
 });

@@ -11,6 +11,7 @@
 import { execFile } from 'node:child_process';
 import { createPrivateKey, sign } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { sleep } from '../runtime/sleep.ts';
 import { timers } from './timers.ts';
@@ -99,8 +100,8 @@ const pkcs8_head = Buffer.from('302e020100300506032b657004220420', 'hex');
  */
 const key_bytes = 64;
 
-export function signRelease(data_dir: string, release: Release): SignedRelease {
-  const file = readFileSync(join(data_dir, 'identity.key'));
+export async function signRelease(data_dir: string, release: Release): Promise<SignedRelease> {
+  const file = await readFile(join(data_dir, 'identity.key'));
   const seed = file.subarray(file.length - key_bytes, file.length - key_bytes / 2);
   const key = createPrivateKey({ key: Buffer.concat([pkcs8_head, seed]), format: 'der', type: 'pkcs8' });
   const text = JSON.stringify(release);

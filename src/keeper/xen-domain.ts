@@ -5,7 +5,8 @@
  * hangs or fails nothing is proven, and the watchdog resets the host if its lease to run HA-managed guests
  * expires.
  */
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDrained } from '../drivers/hypervisor/xen/disk-backends.ts';
 import { domainsOf, type Xl, xl } from '../drivers/hypervisor/xen/xl.ts';
@@ -25,6 +26,7 @@ const real_tools: XenTools = { xl, isDrained, sleep: (ms) => sleep(timers, ms) }
 const look_ms = 10;
 const longest_look_ms = 1_000;
 const sweep_timeout_ms = 120_000;
+const max_pending_removals = 1_024;
 
 /** Returns why an HA-managed domain must not run on a host with this watchdog, or '' if it may. */
 export function domainRefusal(watchdog: Pick<WatchdogFacts, 'identity'> | null): string {
@@ -147,11 +149,14 @@ const longer = (wait_ms: number): number => Math.min(2 * wait_ms, longest_look_m
 
 /**
  * The domains that this host's keepers may have left in this boot, as empty files. They need no sync: no
- * domain outlives the boot.
+ * domain outlives the boot. Only `sweep`, which runs before there are guests, waits for the disk.
  */
 export class DomainRecords {
   readonly #dir: string;
   #prefix: string;
+  readonly #removing = new Set<string>();
+  /** Removals run one at a time, so that a disk that hangs occupies only one of Node's threads. */
+  #queue: Promise<unknown> = Promise.resolve();
 
   constructor(data_dir: string, boot: number) {
     this.#dir = join(data_dir, 'domains');
@@ -166,17 +171,23 @@ export class DomainRecords {
     this.#prefix = `${boot}.`;
   }
 
-  add(uuid: string): void {
-    mkdirSync(this.#dir, { recursive: true });
-    writeFileSync(join(this.#dir, `${this.#prefix}${uuid}`), '');
+  /**
+   * Returns the file that must exist before a domain with this UUID is created. It is never one that is still
+   * being removed, because the removal could then delete the new record.
+   */
+  fileFor(uuid: string): string {
+    const plain = join(this.#dir, `${this.#prefix}${uuid}`);
+    let file = plain;
+    for (let count = 1; this.#removing.has(file); count++) file = `${plain}.${count}`;
+    return file;
   }
 
-  remove(uuid: string): void {
-    try {
-      rmSync(join(this.#dir, `${this.#prefix}${uuid}`));
-    } catch {
-      // A leftover record is harmless, because the next keeper finds that the domain no longer exists.
-    }
+  /** A record that remains is harmless, because the next keeper finds that its domain no longer exists. */
+  remove(file: string): void {
+    if (this.#removing.size >= max_pending_removals) return;
+    this.#removing.add(file);
+    const forget = (): boolean => this.#removing.delete(file);
+    this.#queue = this.#queue.then(() => unlink(file)).then(forget, forget);
   }
 
   /**
@@ -186,9 +197,8 @@ export class DomainRecords {
   async sweep(log: Log, tools: XenTools = real_tools): Promise<void> {
     if (!existsSync(this.#dir)) return;
     const own = readdirSync(this.#dir).filter((name) => name.startsWith(this.#prefix));
-    const destroyed = own.map((name) =>
-      new XenDomain(name.slice(this.#prefix.length), log, tools).destroy(() => true),
-    );
+    const uuids = new Set(own.map((name) => name.slice(this.#prefix.length).replace(/\.\d+$/, '')));
+    const destroyed = [...uuids].map((uuid) => new XenDomain(uuid, log, tools).destroy(() => true));
     const late = Promise.withResolvers<never>();
     const message = 'cannot destroy the Xen domains of an earlier keeper; see xl list';
     const timer = setTimeout(() => late.reject(new Error(message)), sweep_timeout_ms);
