@@ -22,6 +22,7 @@ const qemuProcesses = async (host: SystemdHost): Promise<readonly string[]> =>
 
 async function upgradeHost({ cluster, client }: Scene, host: SystemdHost): Promise<void> {
   await cluster.shows('node', host.name, { version: latest_version });
+  await cluster.expectOldKeeper(host);
   await host.sh(`${addRepositoryScript()}apt upgrade --yes; sync --file-system /`);
   const [version] = /\d\S+/.exec(await host.run(['skein', '--version']))!;
   assert.notEqual(version, latest_version);

@@ -17,8 +17,13 @@ export type Roles = Readonly<Record<Role, SystemdHost>>;
  */
 const poll_ms = 2_000;
 
+/** Returns an ID that changes whenever systemd starts a keeper, but not when the agent is replaced. */
+const keeperOf = (host: SystemdHost): Promise<string> =>
+  host.run(['systemctl', 'show', '--value', '--property', 'InvocationID', 'skeind']);
+
 export class Cluster {
   readonly hosts: readonly SystemdHost[];
+  readonly #old_keepers = new Map<SystemdHost, string>();
 
   constructor(hosts: readonly SystemdHost[]) {
     this.hosts = hosts;
@@ -109,12 +114,25 @@ export class Cluster {
     );
   }
 
+  /** Call it before a host is upgraded. Its keeper must then be reported for as long as it runs. */
+  async expectOldKeeper(host: SystemdHost): Promise<void> {
+    this.#old_keepers.set(host, await keeperOf(host));
+  }
+
+  async #hasOnlyOldKeepers(): Promise<void> {
+    const expected: string[] = [];
+    for (const [host, keeper] of this.#old_keepers)
+      if ((await keeperOf(host)) === keeper) expected.push(`keeper-outdated/${host.name}`);
+    const problems = await this.#problems();
+    assert.deepEqual(problems.map(({ id }) => id).sort(), expected.sort(), JSON.stringify(problems));
+  }
+
   /** Waits until nothing is wrong, and the instance would survive the loss of its host. */
   async protects(instance: string): Promise<void> {
     await this.#allVote();
     await this.shows('instance', instance, { status: 'running', mirror: 'in sync' });
     await this.#eventually('`cluster verify` to pass', () => this.skein('cluster', 'verify'));
-    await this.#eventually('all problems to end', async () => assert.deepEqual(await this.#problems(), []));
+    await this.#eventually('all problems to end', () => this.#hasOnlyOldKeepers());
     const { primary, secondary } = await this.roles(instance);
     await this.#eventually(`${instance} to be able to fail over`, async () =>
       assert.match(
