@@ -255,6 +255,10 @@ for (const template of ['file', 'mirror'])
     await waitUntil(isProtected, 'the first sync');
     const first_serials = await serials();
 
+    // A node finishes a slow rollback only after the job has ended.
+    const copiesAreRemoved = (node: string) =>
+      waitUntil(() => imagesIn('bulk', node).length === 0, `the unused copies on ${node} to be removed`);
+
     async function isIn(...pools: readonly [string, string]): Promise<void> {
       assert.ok(await isProtected());
       await writesOn(home);
@@ -300,6 +304,7 @@ for (const template of ['file', 'mirror'])
       await on(full, `rm ${dir}/filler`);
       await skein(`storage pool remove ${pool}`);
     }
+    for (const node of holders) await copiesAreRemoved(node);
     await isIn('fast', 'fast');
     const killAgents = async () => {
       await killAgent(lab, home);
@@ -355,8 +360,9 @@ for (const template of ['file', 'mirror'])
       await labPowerOff(lab, other);
     });
     assert.match(ended, /^error .*to the secondary node/);
+    await copiesAreRemoved(home);
     await writesOn(home);
-    assert.deepEqual([imagesIn('bulk', home), said(home, 'E')], [[], []]);
+    assert.deepEqual(said(home, 'E'), []);
     await labPowerOn(lab, other);
     await waitUntil(isProtected, 'the replicas after the reboot');
     await run('verify-disks');
