@@ -429,7 +429,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/tutorial/tutorial.test.ts': { covers: ['commands', 'packaging'], needs: ['containers'], alone: true, release_only: true },
   'test/hosts/bonds.test.ts': { covers: ['networks', 'health'], needs: ['uml'], alone: true },
   'test/hosts/bridge-instructions.test.ts': { covers: ['packaging'], needs: ['containers'] },
-  'test/cluster/slow-reload.test.ts': { covers: ['upgrades'] },
+  'test/cluster/slow-reload.test.ts': { covers: ['upgrades'], alone: true },
   'test/cluster/partial-failures.test.ts': { covers: ['health', 'moves'] },
   'test/cluster/killed-guests.test.ts': { covers: ['instances', 'networks'] },
   'test/cluster/upgrade-from-level-3.test.ts': { covers: ['upgrades'] },

@@ -1,6 +1,7 @@
 /**
  * Tests that no guest is lost if the agent is absent for longer than the lease, both under older keepers and
- * under the current one.
+ * under the current one. The file runs alone, because an agent must start within about five seconds here.
+ * A slower start rightly pauses the guests, and after `delay_ms` it rightly lets them fail over.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
