@@ -3,6 +3,8 @@
  * another.
  */
 import assert from 'node:assert/strict';
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { cli, cliOk, type Lab, leaderOf, rowOf, statusOf, suiteLab, waitUntil } from './support.ts';
@@ -23,6 +25,9 @@ describe('planned shutdowns', { timeout: 900_000 }, () => {
     await countOnConsole(lab, 'n1', instance);
   });
 
+  // A host that switches itself off erases its run directory, so the log must be opened before that.
+  const openConsoleLog = (node: string) => open(join(lab.node(node).run_dir, 'kvm', instance, 'console.log'));
+
   async function returns(order: readonly string[]): Promise<void> {
     for (const name of order) await labPowerOn(lab, name);
     await leaderOf(lab);
@@ -41,12 +46,13 @@ describe('planned shutdowns', { timeout: 900_000 }, () => {
   }
 
   test('cluster shutdown on all hosts at once stops the guest, then the hosts, and all returns without an alert', async () => {
+    await using log = await openConsoleLog('n1');
     const results = await Promise.all(
       hosts.map((name) => cli(lab, name, ['cluster', 'shutdown', '--timeout', '90s'], slow)),
     );
     for (const { code, stderr } of results)
       assert.deepEqual([code, /WARNING/.test(stderr)], [0, false], stderr);
-    assert.match(consoleLog(lab, 'n1', instance), /Power down/);
+    assert.match(await log.readFile('latin1'), /Power down/);
     for (const name of hosts) {
       await waitUntil(async () => (await statusOf(lab, name)) === null, `${name} to be off`);
       await labPowerOff(lab, name);
@@ -81,10 +87,11 @@ describe('planned shutdowns', { timeout: 900_000 }, () => {
 
   test('cluster shutdown names a lost node and fails, because that host may still be running', async () => {
     assert.equal((await rowOf(lab, 'n2', 'node', 'n1')).health, 'lost');
+    await using log = await openConsoleLog('n2');
     const { code, stderr } = await cli(lab, 'n3', ['cluster', 'shutdown', '--timeout', '90s'], slow);
     assert.match(stderr, /these nodes were not shut down: n1\n/);
     assert.equal(code, 1);
     await waitUntil(async () => (await statusOf(lab, 'n2')) === null, 'n2 to be off');
-    assert.match(consoleLog(lab, 'n2', instance).slice(-500), /Power down/);
+    assert.match((await log.readFile('latin1')).slice(-500), /Power down/);
   });
 });
