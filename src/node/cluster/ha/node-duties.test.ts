@@ -7,7 +7,7 @@ const disarmed = { id: 'work', time: 1_000_000, for_s: 3_600 };
 const stateWith = (lifetime) => ({ get: (table) => ({ meta: { disarmed }, lifetimes: lifetime })[table] });
 const lifetimeAfter = (passed_s) => ({ lasts_s: disarmed.for_s, passed_s });
 
-/** Returns how long a new leader waits before it arms HA, if its clock shows `by_clock_s` since the disarm. */
+/** Returns how long a new leader waits to arm HA, if its clock shows `by_clock_s` since the disarm. */
 async function secondsUntilArmed(lifetime, by_clock_s) {
   let now_s = 0;
   const proposed = [];
