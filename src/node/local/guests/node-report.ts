@@ -27,6 +27,7 @@ import { watchWritePaths } from '../mirror/write-paths.ts';
 import { watchNodePools } from '../pools/pool-watch.ts';
 import type { EndedGuests } from './ended-guests.ts';
 import { createFacts } from './facts.ts';
+import { followState } from './follow-state.ts';
 import { createFullDisks } from './full-disks.ts';
 import { followGuestLimits } from './guest-limits.ts';
 import { type HaltedGuestsDeps, watchHaltedGuests } from './halted-guests.ts';
@@ -160,14 +161,12 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
   const tendHalted = watchHaltedGuests(deps);
   const limitGuests = followGuestLimits({ env, state, drivers, node_uuid, mayStart });
   const keepSwitch = followSwitch({ env, state, drivers, node_uuid, mayStart });
+  const followConfiguration = followState({ state, mayStart }, (guests: Parameters<typeof limitGuests>[0]) =>
+    Promise.all([limitGuests(guests), keepSwitch()]),
+  );
 
   const { reboot_program } = options;
   let can_reboot = true;
-  /**
-   * The Raft log index at which the guests' limits and the Open vSwitch bridge were last compared with the
-   * configuration.
-   */
-  let followed_index = -1;
   let reported_faults = faultsIn({});
 
   return {
@@ -197,11 +196,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       };
       void tryFullDisks(found.guests);
       void tendHalted(found.guests);
-      if (thorough || state.index !== followed_index) {
-        followed_index = mayStart() === null ? state.index : -1;
-        void limitGuests(found.guests);
-        void keepSwitch();
-      }
+      followConfiguration(thorough, found.guests);
       if (broken_nics.length > 0) void keepSwitch(true);
       const inspection = deps.inspection?.();
       // A report must not combine a new fault with start checks that passed before it was found.
