@@ -13,6 +13,7 @@ import { sendJson } from './answer.ts';
 import { retry_soon } from './cluster-api.ts';
 import { type ConsoleDeps, serveConsoleSockets, wantsConsole } from './console-socket.ts';
 import { type ServeDeps, serve } from './serve.ts';
+import { awaitSlowAnswer } from './slow-answers.ts';
 import { isWebUiRequest, serveWebUi } from './web-ui.ts';
 
 const max_connections = 512;
@@ -36,7 +37,7 @@ const limits = {
    */
   shouldUpgradeCallback: wantsConsole,
 };
-/** A connection without any traffic for this long is closed. It is longer than any answer takes. */
+/** A connection without any traffic for this long is closed, unless it is waiting for an answer. */
 const idle_timeout_ms = 60_000;
 
 export interface RapiServer {
@@ -83,6 +84,7 @@ export async function startRapiServer(
       response.destroy();
     };
     response.on('error', failed);
+    awaitSlowAnswer(request, response);
     if (requests >= max_requests) {
       const busy = new HttpError(503, `More than ${max_requests} requests at a time`);
       sendJson(response, busy.status, errorBody(busy), { ...retry_soon, connection: 'close' }).catch(failed);
