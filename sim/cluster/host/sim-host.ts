@@ -655,6 +655,8 @@ export class SimHost {
         this.log_disk.wipe();
       },
       openMesh: async (self_member, cluster) => {
+        // Promises that were already settled still continue after the process has ended.
+        if (proc.ended) throw new Error('the process has ended');
         const addresses = self_member === 0 ? [] : [`/ip4/${this.ip}/tcp/1820`];
         const mesh = this.#world.links.network.createMesh({
           peer_id: this.#key,
