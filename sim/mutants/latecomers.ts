@@ -77,6 +77,19 @@ export const latecomer_mutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'late-renewal-fails-a-start',
+    danger: 'A guest stays down because one renewal of its host was late while it was being started.',
+    simulator: 'scenarios',
+    scenario: 'start-during-late-renewal',
+    edits: [
+      {
+        file: 'src/node/cluster/lease/lease-loop.ts',
+        find: "lease.stage(now_ms) !== 'kill' &&",
+        replace: "lease.stage(now_ms) === 'ok' &&",
+      },
+    ],
+  },
+  {
     name: 'stopped-agent-resumes-late',
     danger:
       'An agent that was stopped resumes a guest that runs elsewhere by now, and its keeper took it for paused.',

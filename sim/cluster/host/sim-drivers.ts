@@ -88,12 +88,17 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
   let state: StateView | null = null;
   let node_uuid = '';
   let refusal: (tag: string) => string | null = () => 'this host is in no cluster';
+  let isCatchingUp = (): boolean => false;
   const hypervisor = createSimHypervisor({
     world,
     kernel,
     knobs,
     proc,
-    keeper: guardedKeeper(keeper, (spec) => refusal(spec.tag)),
+    keeper: guardedKeeper(
+      keeper,
+      (spec) => refusal(spec.tag),
+      () => isCatchingUp(),
+    ),
   });
   return {
     hypervisors: new Map([[hypervisor.name, hypervisor]]),
@@ -189,10 +194,11 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
       },
     },
     keeper,
-    follow(view, node, mayStart) {
+    follow(view, node, mayStart, catchingUp) {
       state = view;
       node_uuid = node;
       refusal = mayStart;
+      isCatchingUp = catchingUp;
     },
   };
 }

@@ -62,7 +62,7 @@ export interface HostDrivers extends Drivers {
     state: StateView,
     node_uuid: string,
     mayStart: (tag: string) => string | null,
-    isCatchingUp?: () => boolean,
+    isCatchingUp: () => boolean,
   ): void;
   /**
    * Makes these hypervisors detect their capabilities now, so that no guest's start has to wait for that. It
@@ -178,7 +178,7 @@ export function createDrivers(
     commands: createCommandDriver({ restricted_dir: options.restricted_dir }),
     hooks: createHookDriver({ dir: options.hooks_dir, data_dir: ssconfDir(options.run_dir) }),
     keeper,
-    follow(view, node, mayStart, catchingUp = () => false) {
+    follow(view, node, mayStart, catchingUp) {
       state = view;
       node_uuid = node;
       refusal = mayStart;

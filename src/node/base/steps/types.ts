@@ -43,8 +43,8 @@ export interface ActionWorld {
    */
   mayStart(): string | null;
   /**
-   * Whether `mayStart` refuses only until this node has got its first lease, or has applied more of the Raft
-   * log. A step waits for that.
+   * Whether `mayStart` refuses only until this node has got its first lease or a late renewal, or has applied
+   * more of the Raft log. A step waits for that.
    */
   isCatchingUp(): boolean;
   /** Makes the watchdog reset this host. Rejects if no reset happens. */

@@ -15,7 +15,11 @@ test('each spawn is checked when it happens, and other calls pass through to the
     onExit: () => void calls.push('onExit'),
   };
   let reason: string | null = null;
-  const guarded = guardedKeeper(keeper, (spec) => (spec.tag === 'web:1' ? reason : null));
+  const guarded = guardedKeeper(
+    keeper,
+    (spec) => (spec.tag === 'web:1' ? reason : null),
+    () => false,
+  );
   const spec = (tag: string): ProcessSpec => ({
     name: 'guest/web',
     tag,

@@ -19,7 +19,7 @@ import { because } from '../../../errors/error-info.ts';
 export function guardedKeeper(
   keeper: ProcessKeeper,
   refusal: (spec: ProcessSpec) => string | null,
-  isCatchingUp: () => boolean = () => false,
+  isCatchingUp: () => boolean,
 ): ProcessKeeper {
   return {
     spawn: (spec) => {

@@ -112,7 +112,7 @@ test('a grant permits starts only once its Raft log index is applied on this nod
   rig.loop.stop();
 });
 
-test('a node counts as catching up until its first lease permits starts, but not when a lease is late', async () => {
+test('a node counts as catching up until its first lease permits starts, but not after its lease has expired', async () => {
   const rig = createRig();
   await rig.env.advance(10);
   assert.equal(rig.loop.isCatchingUp(), true, 'before the first grant');
@@ -125,6 +125,20 @@ test('a node counts as catching up until its first lease permits starts, but not
   await rig.env.advance(11_000);
   assert.match(rig.loop.mayStart() ?? '', /not renewed in time/);
   assert.equal(rig.loop.isCatchingUp(), false);
+  rig.loop.stop();
+});
+
+test('a node whose renewal is late counts as catching up, and may start nothing meanwhile', async () => {
+  const rig = createRig();
+  await rig.env.advance(10);
+  rig.applied = 50;
+  rig.asked[0]!.grant(1, 50);
+  for (const stage of ['suspect', 'pause']) {
+    await rig.env.advance(0.4 * default_ha.lease_ms);
+    assert.equal(rig.loop.stage(), stage);
+    assert.match(rig.loop.mayStart() ?? '', /not renewed in time/);
+    assert.equal(rig.loop.isCatchingUp(), true, stage);
+  }
   rig.loop.stop();
 });
 

@@ -48,9 +48,9 @@ export interface LeaseLoop {
   /** Returns null if a guest may start now, and otherwise the reason why not. */
   mayStart(): string | null;
   /**
-   * Whether this node still waits for its first lease, or has a valid one but has not yet applied the Raft
-   * log up to its index. Both normally end within moments. A first lease that a leader has not granted within
-   * the length of a lease is no longer expected, so that a step does not delay the failover of its instance.
+   * Whether this node still waits for its first lease, for a late renewal, or for the Raft log up to its
+   * lease's index. Each normally ends within moments. The wait is over when the lease expires, or when a
+   * leader has not granted a first one within the length of a lease, so that a step delays no failover.
    */
   isCatchingUp(): boolean;
   left_ms(): number;
@@ -245,8 +245,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     isCatchingUp() {
       const now_ms = env.now_ms();
       if (lease.state().deadline_ms === 0) return now_ms - asking_since_ms < deps.ha().lease_ms;
-      const isRefusedAt = (applied: number): boolean => lease.mayStart(now_ms, applied) !== null;
-      return isRefusedAt(deps.applied()) && !isRefusedAt(Number.POSITIVE_INFINITY);
+      return lease.stage(now_ms) !== 'kill' && lease.mayStart(now_ms, deps.applied()) !== null;
     },
     left_ms: () => Math.max(0, lease.state().deadline_ms - env.now_ms()),
     nextFence_ms() {

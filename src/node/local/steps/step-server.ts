@@ -88,7 +88,7 @@ async function untilCurrent(world: ActionWorld, deadline_ms: number, signal?: Ab
 
 /**
  * Runs the action, and retries a repeatable action that failed because this node's state was not up to date.
- * On a busy cluster, a node can fall behind the Raft log in the middle of a step.
+ * On a busy cluster, a node can fall behind the Raft log, or renew its lease late, in the middle of a step.
  */
 async function actWhenCurrent(
   actions: Actions,
