@@ -134,7 +134,7 @@ export const reasons = {
   }),
   'address-missing': row({ meaning: 'A host lacks an IP address of its node.', runbook: 'change-address' }),
   'agent-socket-denied': row({ meaning: "The user may not open the agent's socket." }),
-  'catching-up': row({ meaning: 'The node is waiting for its lease or for the latest changes. Try again.' }),
+  'catching-up': row({ meaning: 'The node is waiting for its lease or the latest changes. Try again.' }),
   'missing-program': row({ meaning: 'A program is not installed on the node.' }),
   'state-damaged': row({ meaning: "The node's stored copy of the cluster state is damaged." }),
 
