@@ -1,13 +1,26 @@
 /** A cluster of three test hosts with real DRBD, and a record guest (test/long/record-guest.ts) on it. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
+import { realAfter } from '../../../src/runtime/real-after.ts';
+import { within } from '../../../src/runtime/within.ts';
 import { type CleanUp, waitUntil } from '../../cluster/support.ts';
 import { record, recordGuest, recordOffset, sector_bytes } from '../../long/record-guest.ts';
 import { ok, type UmlHost, whyNoUmlHosts, withUmlHosts } from './uml-hosts.ts';
 
 export const guest = 'web';
 const timeout_ms = 70_000;
+
+/** Each of these runs by itself, because `lvs` never returns while a DRBD device is frozen. */
+const state_scripts = [
+  'cat /proc/drbd; head -3 /proc/meminfo; dmesg | grep -E "drbd.*(->|helper|rule|rror)" | tail -25',
+  'for t in $(grep -sl "^State:.D" /proc/*/task/*/status); do cd $(dirname $t) && cat comm stack; done',
+  'pgrep -l qemu-system',
+  'lvs xenvg',
+];
+const describe_timeout_ms = 30_000;
 
 const data_volume = '$(echo /dev/xenvg/*.disk0_data)';
 
@@ -166,18 +179,31 @@ export class DrbdCluster {
       );
   }
 
-  /** Returns the state and the logs of all hosts, for the report of a failed test. */
+  /**
+   * Returns the state and the logs of all hosts, for the report of a failed test. That report is cut short,
+   * so with SKEIN_TEST_LOGS=DIR the whole text is also kept there.
+   */
   async describe(): Promise<string> {
-    const script =
-      'cat /proc/drbd; lvs xenvg; pgrep -l qemu-system; dmesg | grep -E "drbd.*(->|helper|rule|rror)" | tail -25';
     const parts = this.hosts.map(async (host) => {
-      // The error of a host that is off must not replace that of the test.
-      const state = host
-        .sh(`set +e; ${script}`)
-        .catch(() => ({ stdout: '', stderr: 'It does not answer.\n' }));
-      const results = await Promise.all([state, host.skein('logs', '-n', '40')]);
-      return `--- ${host.name}\n${results.map(({ stdout, stderr }) => stdout + stderr).join('')}`;
+      const answers = [
+        ...state_scripts.map((script) => host.sh(`set +e; ${script}`)),
+        host.skein('logs', '-n', '40'),
+      ].map((answer) =>
+        within(realAfter, answer, describe_timeout_ms, 'a command').then(
+          ({ stdout, stderr }) => stdout + stderr,
+          // The error of a host that is off or hangs must not replace that of the test.
+          (error: Error) => `There is no answer: ${error.message}\n`,
+        ),
+      );
+      const console_log = host.consoleLog().split('\n').slice(-20).join('\n');
+      return `--- ${host.name}\n${(await Promise.all(answers)).join('')}${console_log}`;
     });
-    return (await Promise.all(parts)).join('\n');
+    const text = (await Promise.all(parts)).join('\n');
+    const keep = process.env.SKEIN_TEST_LOGS;
+    if (keep !== undefined) {
+      mkdirSync(keep, { recursive: true });
+      writeFileSync(join(keep, `drbd-hosts-${process.pid}.txt`), text);
+    }
+    return text;
   }
 }
