@@ -163,6 +163,22 @@ test('the DRBD driver', { skip: await whyNoDrbd() }, async (t) => {
     await bothHave(await a.sum());
   });
 
+  await step('a flush that is in flight completes when the primary leaves its peer', async () => {
+    const volume = `/dev/xenvg/${disk.params.volume}_data`;
+    await a.sh(`dmsetup suspend ${volume}; rm -f /run/written`);
+    await a.sh(`(sync ${a.device}; touch /run/written) >/dev/null 2>&1 &`);
+    await waitUntil(async () => / ap:1 /.test(await a.sh('cat /proc/drbd')), 'the flush to be in flight');
+    await a.call('leave');
+    await a.sh(`dmsetup resume ${volume}`);
+    await a.call('resume');
+    await waitUntil(a.written, 'the flush');
+    await a.call('up');
+    assert.match(await a.sh('drbdsetup show all'), /fencing\s+resource-and-stonith/);
+    await a.write(3);
+    await Promise.all([a.link({ discard_peer: true }), b.link({ discard_local: true })]);
+    await bothHave(await a.sum());
+  });
+
   await step('taking the secondary down makes the primary ask, and an allowance lets it write', async () => {
     await a.ask('allow', true);
     await b.call('down');

@@ -83,10 +83,14 @@ test('an instance on DRBD', { skip: await whyNoDrbd() }, async (t) => {
       assert.equal(Number(await ok(host.sh('cat /sys/block/drbd*/size'))), 140 * 2048);
   });
 
-  await step('its secondary replica moves to another node', async () => {
+  await step('its secondary replica moves to another node without a freeze of its writes', async () => {
+    await ok(h3.sh('dmesg --clear'));
     await cluster.skein(`instance replace-disks -n h1 ${guest}`);
     await cluster.checkAll();
     assert.equal((await cluster.place()).secondary, h1);
+    const log = await ok(h3.sh('dmesg'));
+    assert.match(log, /conn\( Connected -> Disconnecting \)/);
+    assert.doesNotMatch(log, /susp\( 0 -> 1 \)/);
   });
 
   await step('its removal leaves nothing behind', () => cluster.removeGuest());

@@ -58,13 +58,16 @@ export class DrbdOracle implements DrbdObserver {
       this.#cluster.fail(`O2: a guest runs on ${host} without the acknowledged record ${missing} of ${disk}`);
   }
 
-  acknowledged({ disk, host, connection }: Device, record: number): void {
+  acknowledged({ disk, host, connection, fencing }: Device, record: number): void {
     const blocks = this.#acknowledged.get(disk) ?? emptyBlocks();
     blocks[blockOf(record)] = record;
     this.#acknowledged.set(disk, blocks);
     this.#last_write_ms.set(disk, this.#cluster.time.now_ms);
     if (connection === null) this.#cluster.marks.hit('drbd wrote alone');
-    for (const name of this.#inSync(disk) ?? []) {
+    const in_sync = this.#inSync(disk) ?? [];
+    if (!fencing && in_sync.length > 1)
+      this.#cluster.fail(`O2: ${host} writes ${disk} with fencing off, but the log has ${in_sync} in sync`);
+    for (const name of in_sync) {
       const volume = this.#hostOf(name)?.volumes.get(disk);
       const missing = this.#missing(disk, volume);
       if (missing === undefined || (volume !== undefined && this.#failed.has(volume))) continue;

@@ -73,6 +73,12 @@ export interface Replication {
    */
   disconnect(disk: ReplicatedDisk): Promise<void>;
   /**
+   * Turns fencing off until the next `up`, and drops the connection without freezing the writes. Prefer it
+   * to `disconnect`, because DRBD never completes a flush that is in flight when it freezes. Call it only
+   * after the Raft log entry that allows writing alone has been applied.
+   */
+  leave(disk: ReplicatedDisk): Promise<void>;
+  /**
    * Makes this side primary, never with force. Without a connection, the {@link onPeerLost} function is
    * asked, and the call rejects unless that function allows it.
    */

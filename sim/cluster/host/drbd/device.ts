@@ -70,6 +70,8 @@ export class Device {
   connection: Connection | null = null;
   crashed = false;
   frozen = false;
+  /** Whether the loss of the peer freezes the writes. */
+  fencing = true;
   #peer_role: ReplicaRole | null = null;
   #peer_data: ReplicaData | null = null;
   #write: Write | null = null;
@@ -346,9 +348,11 @@ export class Device {
     if (!this.#peerIsBehind()) this.#peer_data = null;
     const whole = this.data === 'up-to-date';
     if (this.role === 'primary' && whole && !this.#peerIsBehind()) {
-      this.#around.observer.froze(this);
-      this.frozen = true;
-      void this.#fencePeer();
+      if (this.fencing) {
+        this.#around.observer.froze(this);
+        this.frozen = true;
+        void this.#fencePeer();
+      } else this.#beginGeneration();
     }
     this.#advance();
   }

@@ -73,6 +73,7 @@ function up(deps: DrbdDeps, disk: ReplicatedDisk): void {
   const present = findDevice(deps, disk);
   if (present !== undefined) {
     present.attach();
+    if (present.data !== 'detached') present.fencing = true;
     return;
   }
   const addresses = addressesOf(deps, disk);
@@ -163,6 +164,13 @@ export function createSimReplication(deps: DrbdDeps): Replication {
         if (device.initialize()) net.observer.filled(disk.uuid);
       }),
     disconnect: (disk) => ifUp(disk, (device) => device.disconnect()),
+    // These are two commands, so the agent can die between them.
+    async leave(disk) {
+      await ifUp(disk, (device) => {
+        if (device.data !== 'detached') device.fencing = false;
+      });
+      await ifUp(disk, (device) => device.disconnect());
+    },
     promote: (disk) => whileUp(disk, (device) => promote(deps, device)),
     demote: (disk) => ifUp(disk, (device) => demote(deps, device)),
     resume: (disk) => command(deps, () => findDevice(deps, disk)?.resume()),

@@ -34,6 +34,12 @@ export async function disconnect(replica: Replica, status: ReplicationStatus): P
   if (endpoints.length > 0) await drbdsetup('disconnect', ...endpoints, '--force=yes');
 }
 
+export async function leave(replica: Replica, status: ReplicationStatus): Promise<void> {
+  // Fencing is an option of the disk, and a device without one does not freeze.
+  if (status.data !== 'detached') await drbdsetup('disk-options', replica.minor, '--fencing=dont-care');
+  await disconnect(replica, status);
+}
+
 /** @param is_repeated True if the previous call for this device had the same link. */
 export async function connect(
   replica: Replica,

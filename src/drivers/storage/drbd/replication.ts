@@ -9,7 +9,7 @@ import { DriverError } from '../../types.ts';
 import type { ReplicatedDisk, Replication, ReplicationStatus } from '../replication.ts';
 import type { StorageHost } from '../types.ts';
 import { attach } from './attach.ts';
-import { connect, disconnect, initialize, invalidate, isTooSmall, resize } from './device.ts';
+import { connect, disconnect, initialize, invalidate, isTooSmall, leave, resize } from './device.ts';
 import { drbdsetup, loadModule } from './drbd-command.ts';
 import { createFenceHandler } from './fence-handler.ts';
 import { diskOptions } from './options.ts';
@@ -131,6 +131,7 @@ export function createReplication(
       }),
     initialize: (disk) => whileUp(disk, initialize),
     disconnect: async (disk) => void (await ifUp(disk, disconnect)),
+    leave: async (disk) => void (await ifUp(disk, leave)),
     promote: (disk) => whileUp(disk, promote),
     demote: async (disk) => void (await ifUp(disk, demote)),
     async resume(disk) {

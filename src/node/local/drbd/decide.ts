@@ -62,6 +62,8 @@ export interface ReplicaView {
    * quorum.
    */
   readonly peer_leaves?: boolean;
+  /** The owner has left its peer, and has not seen it with a working volume since. */
+  readonly has_left_peer: boolean;
   /** The use for which a job step is waiting to activate the disk, or null if no step is waiting. */
   readonly wanted: DiskUse | null;
 }
@@ -83,8 +85,8 @@ export type Step =
         /** Commits a new `mirror-alone` entry, and then resumes the frozen writes. */
         | 'resume-alone'
         /**
-         * Commits a new `mirror-alone` entry, and then disconnects, so that no write freezes when the peer
-         * shuts down.
+         * Commits a new `mirror-alone` entry, and then disconnects without freezing the writes. The owner
+         * does this whenever it knows that the connection is about to end.
          */
         | 'leave-peer'
         | 'record-in-sync'
@@ -97,6 +99,11 @@ const wait = (reason: string): Step => ({ kind: 'wait', reason });
 
 export function isConnected({ connection }: ReplicationStatus): boolean {
   return connection !== 'standalone' && connection !== 'connecting';
+}
+
+/** Whether the step makes the secondary node drop its connection to the owner. */
+export function dropsConnection({ kind }: Step, { part }: ReplicaRecord): boolean {
+  return part === 'secondary' && (kind === 'disconnect' || kind === 'reattach');
 }
 
 export function decide(view: ReplicaView): Step {
@@ -112,8 +119,10 @@ export function decide(view: ReplicaView): Step {
       owns && view.is_missing && record.peer === 'in-sync' && !record.owner_failed;
     return { kind: is_unreported_failure ? 'record-failed' : 'up' };
   }
-  if (view.peer_leaves && owns && status.role === 'primary' && !record.owner_failed && !record.migrating)
+  const may_leave = owns && status.role === 'primary' && !record.owner_failed && !record.migrating;
+  if (view.peer_leaves && may_leave)
     return status.connection === 'standalone' ? useStep(view, status) : { kind: 'leave-peer' };
+  if (may_leave && isAboutToEnd(view, status)) return { kind: 'leave-peer' };
   return (
     (owns ? null : stepDown(record, status)) ??
     repairDevice(view, status) ??
@@ -121,6 +130,18 @@ export function decide(view: ReplicaView): Step {
     linkStep(view, status) ??
     useStep(view, status)
   );
+}
+
+/**
+ * Whether one side is going to drop the connection, because the peer was replaced, has another address, or
+ * must attach its volume again. A failed peer is left only once, because it reconnects if its agent is down.
+ */
+function isAboutToEnd(
+  { record, knows_peer, has_left_peer }: ReplicaView,
+  status: ReplicationStatus,
+): boolean {
+  if (!isConnected(status)) return false;
+  return !knows_peer || record.peer === 'none' || (status.peer_data === 'detached' && !has_left_peer);
 }
 
 /**

@@ -19,7 +19,7 @@ import { backoffDelay } from '../../../runtime/backoff.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { createQueue } from '../../../runtime/turns.ts';
 import type { MirrorLeft } from '../mirror/disk-memory.ts';
-import { decide, type ReplicaView, type Step } from './decide.ts';
+import { decide, dropsConnection, type ReplicaView, type Step } from './decide.ts';
 import type { ReplicaDeps } from './deps.ts';
 import { PeerWatch } from './peer-watch.ts';
 import { type LocalReplica, localSpec, recordedReplica, unrecordedReplica } from './records.ts';
@@ -31,6 +31,7 @@ const retry_min_ms = 500;
 const retry_max_ms = 4_000;
 const reattach_max_ms = 300_000;
 const activate_timeout_ms = 30_000;
+const owner_leaves_timeout_ms = 10_000;
 const poll_ms = 100;
 const alone_attempts = 3;
 
@@ -41,6 +42,7 @@ export class DrbdDevice {
     settings: null,
     pair: null,
     link: null,
+    has_left_peer: false,
     volume: 'present',
     resume_until_ms: 0,
   };
@@ -114,6 +116,22 @@ export class DrbdDevice {
       if (!may_use || (source && isLost(source)) || env.now_ms() >= end_ms || this.#deps.isStopped())
         throw new Error(`cannot activate disk ${spec.index} of ${spec.instance_name}: ${reason}`);
       await sleep(this.#deps.env, poll_ms);
+    }
+  }
+
+  /**
+   * Call it before this side drops the connection. That would freeze the writes of a primary peer, so the
+   * peer gets a moment to disconnect by itself, which does not freeze them.
+   */
+  async letOwnerLeave(spec: DiskSpec): Promise<void> {
+    const { env, replication, isStopped } = this.#deps;
+    const end_ms = env.now_ms() + owner_leaves_timeout_ms;
+    while (env.now_ms() < end_ms && !isStopped()) {
+      const status = await replication.status(spec);
+      if (status?.role !== 'secondary' || status.peer_role !== 'primary') return;
+      // DRBD does not freeze for the loss of a replica that it is still resyncing.
+      if (status.data === 'inconsistent') return;
+      await sleep(env, poll_ms);
     }
   }
 
@@ -194,6 +212,7 @@ export class DrbdDevice {
         if (step.kind === 'wait') return step.reason;
         if (step.kind === 'done') return this.#settled(replica);
         if (!this.#mayTake(step)) break;
+        if (dropsConnection(step, replica.record)) await this.letOwnerLeave(replica.spec);
         await carryOut(this.#deps, replica, this.#memory, step);
       }
     } catch (error) {
@@ -211,7 +230,9 @@ export class DrbdDevice {
     if (this.#is_down || !disk || !isKeptOn(disk.mirror, node_uuid) || this.#deps.mayStart() !== null) return;
     if (!this.#mayTake({ kind: 'disconnect' })) return;
     Object.assign(this.#memory, { settings: null, pair: null, link: null });
-    await replication.down(localSpec(volumeSpec(disk, '', 0), node_uuid));
+    const spec = localSpec(volumeSpec(disk, '', 0), node_uuid);
+    await this.letOwnerLeave(spec);
+    await replication.down(spec);
     this.#is_down = true;
   }
 
@@ -222,6 +243,7 @@ export class DrbdDevice {
     const status = await deps.replication.status(replica.spec);
     this.#status = status;
     this.#peer.note(replica, status);
+    if (status?.peer_data && status.peer_data !== 'detached') memory.has_left_peer = false;
     const pair = pairOf(deps, replica);
     // If both replicas are in sync, a connection that was set up before this agent process started must lead
     // to the right peer, and can stay.
@@ -235,6 +257,7 @@ export class DrbdDevice {
       is_missing: memory.volume === 'missing',
       configured: memory.settings === settingsOf(deps, replica),
       knows_peer: memory.pair === pair,
+      has_left_peer: memory.has_left_peer,
       peer_leaves:
         replica.instance !== null &&
         replica.peer_node !== null &&

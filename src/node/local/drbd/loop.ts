@@ -122,7 +122,10 @@ function guardedDriver(
     grow: (spec) => inTurn(spec, (own) => storage.grow(own)),
     deactivate: (spec) => inTurn(spec, (own) => storage.deactivate(own)),
     remove: (spec) =>
-      inTurn(spec, (own) => {
+      inTurn(spec, async (own) => {
+        // A disk that is still in the configuration may be in use, and only this replica is going away.
+        if (deps.state.get('disks', spec.uuid)?.mirror?.stale?.includes(deps.node_uuid))
+          await deviceOf(spec.uuid).letOwnerLeave(own);
         deviceOf(spec.uuid).reset(null);
         return storage.remove(own);
       }),

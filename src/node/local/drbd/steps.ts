@@ -17,6 +17,8 @@ export interface DeviceMemory {
   /** The value of {@link pairOf} when the device was last connected. */
   pair: string | null;
   link: LinkOptions | null;
+  /** This side has left its peer, and has not seen it with a working volume since. */
+  has_left_peer: boolean;
   /** `missing` means that the volume has vanished unexpectedly, and `removed` that a job deleted it. */
   volume: 'present' | 'missing' | 'removed';
   /** The time until which a `resume` call that failed may still take effect. */
@@ -148,7 +150,11 @@ export async function carryOut(
       return recordAlone(deps, replica);
     case 'leave-peer':
       await recordAlone(deps, replica);
-      return replication.disconnect(spec);
+      // This makes `up` turn fencing on again before the device connects or its peer counts as in sync.
+      memory.settings = null;
+      await replication.leave(spec);
+      memory.has_left_peer = true;
+      return;
     case 'resume-alone':
       await recordAlone(deps, replica);
       return resume(deps, replica, memory);
