@@ -8,6 +8,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { DrbdCluster, guest, whyNoDrbd } from './support/drbd-cluster.ts';
 import { ok, type UmlHost } from './support/uml-hosts.ts';
 
+/** A freeze would hang the guest if it had a flush in flight (docs/internals/drbd.md). */
+async function assertLeftWithoutFreeze(primary: UmlHost): Promise<void> {
+  const log = await ok(primary.sh('dmesg'));
+  assert.match(log, /conn\( Connected -> Disconnecting \)/);
+  assert.doesNotMatch(log, /susp\( 0 -> 1 \)/);
+}
+
 test('an instance on DRBD', { skip: await whyNoDrbd() }, async (t) => {
   const cluster = await DrbdCluster.start(t);
   const [h1, h2, h3] = cluster.hosts as [UmlHost, UmlHost, UmlHost];
@@ -57,6 +64,7 @@ test('an instance on DRBD', { skip: await whyNoDrbd() }, async (t) => {
 
   await step('it keeps writing when planned shutdowns take its secondary node and the quorum', async () => {
     await cluster.allHealthy();
+    await ok(h2.sh('dmesg --clear'));
     for (const host of [h1, h3]) {
       const { code, stdout, stderr } = await host.skein('node', 'prepare-shutdown');
       assert.equal(code, 0, stderr);
@@ -66,6 +74,7 @@ test('an instance on DRBD', { skip: await whyNoDrbd() }, async (t) => {
     // Its lease ends meanwhile, which must not pause it.
     await sleep(15_000);
     await cluster.writesOn(h2);
+    await assertLeftWithoutFreeze(h2);
     await Promise.all([h1, h3].map((host) => cluster.powerOn(host)));
     await cluster.checkAll();
     assert.equal(cluster.boots, 1);
@@ -88,9 +97,7 @@ test('an instance on DRBD', { skip: await whyNoDrbd() }, async (t) => {
     await cluster.skein(`instance replace-disks -n h1 ${guest}`);
     await cluster.checkAll();
     assert.equal((await cluster.place()).secondary, h1);
-    const log = await ok(h3.sh('dmesg'));
-    assert.match(log, /conn\( Connected -> Disconnecting \)/);
-    assert.doesNotMatch(log, /susp\( 0 -> 1 \)/);
+    await assertLeftWithoutFreeze(h3);
   });
 
   await step('its removal leaves nothing behind', () => cluster.removeGuest());
