@@ -119,20 +119,19 @@ export class DrbdDevice {
     }
   }
 
-  /**
-   * Call it before this side drops the connection. That would freeze the writes of a primary peer, so the
-   * peer gets a moment to disconnect by itself, which does not freeze them.
-   */
-  async letOwnerLeave(spec: DiskSpec): Promise<void> {
-    const { env, replication, isStopped } = this.#deps;
+  /** Whether the writes of a primary peer would freeze if this side dropped the connection. */
+  async wouldFreezePeer(spec: DiskSpec): Promise<boolean> {
+    const status = await this.#deps.replication.status(spec);
+    // DRBD does not freeze for the loss of a replica that it is still resyncing.
+    return status?.role === 'secondary' && status.peer_role === 'primary' && status.data !== 'inconsistent';
+  }
+
+  /** Gives a primary peer a moment to disconnect by itself, which does not freeze its writes. */
+  async #letOwnerLeave(spec: DiskSpec): Promise<void> {
+    const { env, isStopped } = this.#deps;
     const end_ms = env.now_ms() + owner_leaves_timeout_ms;
-    while (env.now_ms() < end_ms && !isStopped()) {
-      const status = await replication.status(spec);
-      if (status?.role !== 'secondary' || status.peer_role !== 'primary') return;
-      // DRBD does not freeze for the loss of a replica that it is still resyncing.
-      if (status.data === 'inconsistent') return;
+    while (env.now_ms() < end_ms && !isStopped() && (await this.wouldFreezePeer(spec)))
       await sleep(env, poll_ms);
-    }
   }
 
   /**
@@ -212,7 +211,7 @@ export class DrbdDevice {
         if (step.kind === 'wait') return step.reason;
         if (step.kind === 'done') return this.#settled(replica);
         if (!this.#mayTake(step)) break;
-        if (dropsConnection(step, replica.record)) await this.letOwnerLeave(replica.spec);
+        if (dropsConnection(step, replica.record)) await this.#letOwnerLeave(replica.spec);
         await carryOut(this.#deps, replica, this.#memory, step);
       }
     } catch (error) {
@@ -231,7 +230,7 @@ export class DrbdDevice {
     if (!this.#mayTake({ kind: 'disconnect' })) return;
     Object.assign(this.#memory, { settings: null, pair: null, link: null });
     const spec = localSpec(volumeSpec(disk, '', 0), node_uuid);
-    await this.letOwnerLeave(spec);
+    await this.#letOwnerLeave(spec);
     await replication.down(spec);
     this.#is_down = true;
   }

@@ -124,8 +124,10 @@ function guardedDriver(
     remove: (spec) =>
       inTurn(spec, async (own) => {
         // A disk that is still in the configuration may be in use, and only this replica is going away.
-        if (deps.state.get('disks', spec.uuid)?.mirror?.stale?.includes(deps.node_uuid))
-          await deviceOf(spec.uuid).letOwnerLeave(own);
+        // Waiting here would outdate the permit for the deletion, so the caller must try again.
+        const is_stale = deps.state.get('disks', spec.uuid)?.mirror?.stale?.includes(deps.node_uuid);
+        if (is_stale && (await deviceOf(spec.uuid).wouldFreezePeer(own)))
+          throw new Error('the primary node has not disconnected from this replica yet');
         deviceOf(spec.uuid).reset(null);
         return storage.remove(own);
       }),
