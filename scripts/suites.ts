@@ -46,7 +46,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   // A row in test/plan.ts moves a unit test from the quick suite to this one.
   thorough: {
     files: [
-      'sim/scenarios/scenarios.test.ts',
+      'sim/scenarios/*.test.ts',
       ...Object.keys(plan).filter((file) => unit_tests.some((pattern) => matchesGlob(file, pattern))),
     ],
     concurrency: 2,

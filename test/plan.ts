@@ -181,6 +181,10 @@ export interface TestFile extends Row {
 // biome-ignore format: a table with one line for each file
 export const plan: Readonly<Record<string, Row>> = {
   // The gate.
+  'sim/scenarios/part-1.test.ts': { covers: [], gate: true },
+  'sim/scenarios/part-2.test.ts': { covers: [], gate: true },
+  'sim/scenarios/part-3.test.ts': { covers: [], gate: true },
+  'sim/scenarios/part-4.test.ts': { covers: [], gate: true },
   'sim/scenarios/scenarios.test.ts': { covers: [], gate: true },
   'src/ops/engine/resume.test.ts': { covers: [], gate: true },
   'src/node/services/access/members/every-opcode.test.ts': { covers: [], gate: true },

@@ -43,7 +43,7 @@ test('a failed test, a skipped test and a skipped suite each count as a failure'
 test('a file that does not end is stopped, and fails', async (t) => {
   const { failed, output } = await outcomeOf(t, 'setTimeout(() => {}, 200_000);', 3, { clean_up_ms: 1_000 });
   assert.equal(failed, 1);
-  assert.match(output, /has not ended within 3 s/);
+  assert.match(output, /has not ended within 3 s.*\d+ of its tests had passed by then/s);
 });
 
 test('a stopped file runs its clean-up hooks, and starts no further test', async (t) => {

@@ -76,6 +76,7 @@ export async function runFile(path: string, limit_s: number, options: RunOptions
   group?.remove();
   const [passed = 0, failed = 0, skipped = 0] = counts_line.exec(output)?.slice(1).map(Number) ?? [];
   if (code === 0 && passed === 0) output += `\n${path} has run no test.\n`;
+  if (child.killed) output += `${passed} of its tests had passed by then.\n`;
   const succeeded = code === 0 && passed > 0 && !child.killed;
   return {
     passed,

@@ -1,21 +1,14 @@
 /**
- * Runs the scenario in every folder. Also tests that a scenario fails on an oracle violation, an unmet
- * expectation, an unexpected log, or a misspelt keyword.
+ * Tests that a scenario fails on an oracle violation, an unmet expectation, an unexpected log, or a misspelt
+ * keyword. The `part-` files run the scenarios themselves.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runScenario, scenarioNames } from '../run-scenarios.ts';
 import { differences, formatLog, parseLog } from './golden.ts';
 import { playScenario } from './play.ts';
 import { parseScenario, type ScenarioInput } from './scenario.ts';
 
 const turn = (next: () => void) => void setImmediate(next);
-
-for (const name of scenarioNames())
-  test(name, async () => {
-    const { wrong } = await runScenario(name, false);
-    assert.deepEqual(wrong, []);
-  });
 
 const play = (input: Omit<ScenarioInput, 'cluster'>) =>
   playScenario(

@@ -1,0 +1,3 @@
+import { testPart } from '../testing/scenario-parts.ts';
+
+testPart(import.meta.filename);
