@@ -78,7 +78,7 @@ const rule_mutants: readonly Mutant[] = [
     danger: 'A deletion that had to wait acts on a permit whose proof is long out of date.',
     simulator: 'scenarios',
     scenario: 'stale-replica-deletion-is-late',
-    edits: [{ file: guard, find: '        if (!permit.holds()) return false;\n', replace: '' }],
+    edits: [{ file: guard, find: '          if (!permit.holds()) return false;\n', replace: '' }],
   },
   {
     name: 'loss-accepts-a-later-owner',

@@ -82,7 +82,7 @@ export const drbd_mutants: readonly Mutant[] = [
     danger: 'Fencing is still off when the new replica is in sync, so the next loss of it goes unrecorded.',
     simulator: 'scenarios',
     scenario: 'drbd-replace-disks',
-    edits: [inLoop('steps', '      memory.settings = null;\n', '')],
+    edits: [inLoop('decide', "!writes_alone || status.peer_data === 'up-to-date'", '!writes_alone')],
   },
   {
     name: 'drbd-owner-freezes-on-purpose',
@@ -96,7 +96,17 @@ export const drbd_mutants: readonly Mutant[] = [
     danger: 'The secondary drops the connection before the owner does, which freezes the writes.',
     simulator: 'scenarios',
     scenario: 'drbd-secondary-disk-stays-dead',
-    edits: [inLoop('device', 'owner_leaves_timeout_ms = 10_000', 'owner_leaves_timeout_ms = 0')],
+    edits: [inLoop('owner-wait', 'if (!would_freeze) {', 'if (true) {')],
+  },
+  {
+    name: 'drbd-secondary-ignores-lost-owner',
+    danger: 'The secondary drops the connection while no agent can resume the writes that this freezes.',
+    simulator: 'scenarios',
+    scenario: 'drbd-secondary-fails-while-agent-away',
+    edits: [
+      inLoop('owner-wait', 'isLost(owner)', 'false'),
+      inLoop('owner-wait', 'void this.#ping(owner.uuid);', ';'),
+    ],
   },
   {
     name: 'drbd-guest-not-held',

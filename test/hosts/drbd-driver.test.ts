@@ -163,6 +163,19 @@ test('the DRBD driver', { skip: await whyNoDrbd() }, async (t) => {
     await bothHave(await a.sum());
   });
 
+  await step('a connection is not dropped for a link with other addresses', async () => {
+    assert.equal(await a.link({ peer_ip: '127.0.0.2' }), false);
+    assert.equal(await a.link(), true);
+    const { connection, frozen } = await a.call('status');
+    assert.deepEqual([connection, frozen], ['connected', false]);
+  });
+
+  await step('a device is found even if the disk no longer names its minor', async () => {
+    const renumbered = { ...disk, logical_id: disk.logical_id.with(3, 77).with(4, 77) };
+    assert.equal(await b.ask('status', renumbered), null);
+    assert.equal((await b.ask('anyStatus', renumbered)).peer_role, 'primary');
+  });
+
   await step('a flush that is in flight completes when the primary leaves its peer', async () => {
     const volume = `/dev/xenvg/${disk.params.volume}_data`;
     await a.sh(`dmsetup suspend ${volume}; rm -f /run/written`);

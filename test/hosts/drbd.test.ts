@@ -92,6 +92,30 @@ test('an instance on DRBD', { skip: await whyNoDrbd() }, async (t) => {
       assert.equal(Number(await ok(host.sh('cat /sys/block/drbd*/size'))), 140 * 2048);
   });
 
+  await step('its secondary volume fails again and again without a freeze of its writes', async () => {
+    const volume = '$(dmsetup ls | grep -o "^xenvg-.*disk0_data")';
+    const load = (table: string) =>
+      ok(h2.sh(`${table} | dmsetup load ${volume} && dmsetup resume --noudevsync --nolockfs ${volume}`));
+    const failures = async () => (await ok(h2.sh('dmesg'))).match(/Failed -> Diskless/g)?.length ?? 0;
+    for (const host of [h2, h3]) await ok(host.sh('dmesg --clear'));
+    await ok(h2.sh(`dmsetup table ${volume} >/run/table`));
+    // The metadata has its own volume, so DRBD attaches this one each time, and fails in the resync.
+    await load(`awk '{ print $1, $2, "error" }' /run/table`);
+    await cluster.until(async () => (await failures()) >= 2, 'the volume to fail twice');
+    await cluster.writesOn(h3);
+    await load('cat /run/table');
+    await cluster.checkAll();
+    await assertLeftWithoutFreeze(h3);
+    assert.match(await ok(h3.sh('drbdsetup show all')), /fencing\s+resource-and-stonith/);
+  });
+
+  await step('its secondary replica is replaced in place without a freeze of its writes', async () => {
+    await ok(h3.sh('dmesg --clear'));
+    await cluster.skein(`instance replace-disks -s ${guest}`);
+    await cluster.checkAll();
+    await assertLeftWithoutFreeze(h3);
+  });
+
   await step('its secondary replica moves to another node without a freeze of its writes', async () => {
     await ok(h3.sh('dmesg --clear'));
     await cluster.skein(`instance replace-disks -n h1 ${guest}`);

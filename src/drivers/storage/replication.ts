@@ -57,12 +57,19 @@ export interface Replication {
   /** Resolves with the device's status, or with null if the device is down on this host. */
   status(disk: ReplicatedDisk): Promise<ReplicationStatus | null>;
   /**
+   * Like `status`, but it also finds a device whose minor number the disk no longer names, as `down` does.
+   */
+  anyStatus(disk: ReplicatedDisk): Promise<ReplicationStatus | null>;
+  /**
    * Brings the device up as a secondary without a connection, with fencing on. A device that is up gets its
    * current parameters and size.
    */
   up(disk: ReplicatedDisk): Promise<void>;
-  /** Starts to connect, or changes the options of an existing connection. It does not wait for the peer. */
-  connect(disk: ReplicatedDisk, link: ReplicaLink): Promise<void>;
+  /**
+   * Starts to connect, or changes the options of an existing connection. It does not wait for the peer.
+   * Resolves to false, and changes nothing, if the device is connected through other addresses.
+   */
+  connect(disk: ReplicatedDisk, link: ReplicaLink): Promise<boolean>;
   /**
    * Declares two new, zeroed replicas equal and up to date, without a resync. Call it on one of them, for a
    * new disk only. Rejects until they are connected, and does nothing if either has ever had data.

@@ -122,6 +122,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     state,
     drivers: deps.drivers,
     node_uuid,
+    ask: askThrough(mesh, state),
     mayStart: () => leaseRefusal(),
     findFault: (disk) => findFault?.(disk),
     propose,
@@ -129,6 +130,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const volumes = guardVolumes(
     { ...deps.drivers, storage: drbd.storage },
     (disk) => state.get('disks', disk)?.mirror?.epoch,
+    drbd.removalTurn,
   );
   const drivers = { ...deps.drivers, storage: volumes.storage };
   const node = { env, state, drivers, volumes, node_uuid, boot: keeper.boot };

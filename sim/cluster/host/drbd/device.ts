@@ -282,6 +282,8 @@ export class Device {
     if (this.data !== 'detached' && this.#around.diskFails(this.host)) {
       this.#around.observer.detached(this);
       this.data = 'detached';
+      // The option belongs to the disk, so it has no effect until the next `up` sets it again.
+      this.fencing = true;
       if (this.connection !== null) this.connection.resync = null;
       this.connection?.exchange();
     }

@@ -89,16 +89,18 @@ function connect(
   device: Device,
   link: ReplicaLink,
   repeated: boolean,
-): void {
+): boolean {
   if (link.discard_local && device.role === 'primary')
     throw new DriverError('invalid', 'a primary cannot discard its data');
   const addresses = addressesOf(deps, disk);
   const same =
     deps.net.addresses.get(device)?.port === addresses.port && device.link?.peer_ip === link.peer_ip;
+  if (!same && device.connection !== null) return false;
   if (!same || (device.connection === null && !repeated)) device.disconnect();
   const secret = sharedSecret(addresses.secret, link);
   device.connect(link);
   deps.net.addresses.set(device, { ...addresses, secret });
+  return true;
 }
 
 /**
@@ -153,12 +155,16 @@ export function createSimReplication(deps: DrbdDeps): Replication {
       const status = await proc.answer(0.5, () => findDevice(deps, disk)?.status ?? null);
       return proc.answer(0.5, () => status);
     },
+    anyStatus: (disk) => proc.answer(1, () => here.devices.get(disk.uuid)?.status ?? null),
     up: (disk) => turns.take(disk.uuid, () => command(deps, () => up(deps, disk))),
-    connect: (disk, link) =>
-      whileUp(disk, (device) => {
-        connect(deps, disk, device, link, last_links.get(device) === JSON.stringify(link));
-        last_links.set(device, JSON.stringify(link));
-      }),
+    async connect(disk, link) {
+      let is_set = false;
+      await whileUp(disk, (device) => {
+        is_set = connect(deps, disk, device, link, last_links.get(device) === JSON.stringify(link));
+        if (is_set) last_links.set(device, JSON.stringify(link));
+      });
+      return is_set;
+    },
     initialize: (disk) =>
       whileUp(disk, (device) => {
         if (device.initialize()) net.observer.filled(disk.uuid);

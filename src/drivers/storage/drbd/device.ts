@@ -46,7 +46,7 @@ export async function connect(
   status: ReplicationStatus,
   link: ReplicaLink,
   is_repeated: boolean,
-): Promise<void> {
+): Promise<boolean> {
   if (link.discard_local && status.role === 'primary')
     throw new DriverError('invalid', `cannot discard the data of ${replica.device} while it is primary`);
   const endpoints = [link.local_ip, link.peer_ip].map((ip) => endpoint(ip, replica.port));
@@ -57,11 +57,13 @@ export async function connect(
   const can_stay = hasPeer(status) || (status.connection === 'connecting' && is_repeated);
   if (can_stay && String(await endpointsOf(replica)) === String(endpoints)) {
     await drbdsetup('net-options', ...endpoints, '--set-defaults', ...options);
-    return;
+    return true;
   }
+  if (hasPeer(status)) return false;
   await disconnect(replica, status);
   if (link.discard_peer) await markChanged(replica, status);
   await drbdsetup('connect', replica.resource, ...endpoints, ...options, ...discardOption(link));
+  return true;
 }
 
 function discardOption({ discard_local }: ReplicaLink): readonly string[] {

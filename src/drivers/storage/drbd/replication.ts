@@ -115,20 +115,31 @@ export function createReplication(
     if (role === 'primary') await drbdsetup('secondary', minor);
   }
 
+  /** If the disk came from Ganeti and this replica has been replaced, the logical_id has lost its minor. */
+  async function withActualMinor(disk: ReplicatedDisk): Promise<ReplicatedDisk> {
+    const is_named = (await statusOf(findReplica(host, disk))) !== null;
+    const minor = is_named ? null : await handler.minorOf(disk.uuid);
+    return minor === null ? disk : { ...disk, logical_id: disk.logical_id.with(3, minor).with(4, minor) };
+  }
+
   return {
     onPeerLost: handler.onPeerLost,
     status: async (disk) => statusOf(findReplica(host, disk)),
+    anyStatus: async (disk) => statusOf(findReplica(host, await withActualMinor(disk))),
     async up(disk) {
       const replica = replicaOf(host, disk);
       await turns.take(replica.resource, () => up(replica, disk));
     },
-    connect: (disk, link) =>
-      whileUp(disk, async (replica, status) => {
+    async connect(disk, link) {
+      let is_set = false;
+      await whileUp(disk, async (replica, status) => {
         const is_repeated = last_links.get(replica.minor) === JSON.stringify(link);
         last_links.delete(replica.minor);
-        await connect(replica, status, link, is_repeated);
-        last_links.set(replica.minor, JSON.stringify(link));
-      }),
+        is_set = await connect(replica, status, link, is_repeated);
+        if (is_set) last_links.set(replica.minor, JSON.stringify(link));
+      });
+      return is_set;
+    },
     initialize: (disk) => whileUp(disk, initialize),
     disconnect: async (disk) => void (await ifUp(disk, disconnect)),
     leave: async (disk) => void (await ifUp(disk, leave)),
@@ -141,12 +152,7 @@ export function createReplication(
     },
     invalidate: (disk) => whileUp(disk, invalidate),
     async down(disk) {
-      // Look the minor up if necessary. If the disk came from Ganeti and this replica has been replaced, its
-      // minor is no longer in the logical_id.
-      const is_named = (await statusOf(findReplica(host, disk))) !== null;
-      const minor = is_named ? null : await handler.minorOf(disk.uuid);
-      const logical_id = minor === null ? disk.logical_id : disk.logical_id.with(3, minor).with(4, minor);
-      await ifUp({ ...disk, logical_id }, async (replica, status) => {
+      await ifUp(await withActualMinor(disk), async (replica, status) => {
         await demote(replica, status);
         await disconnect(replica, status);
         await takeDown(replica);

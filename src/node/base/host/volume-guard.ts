@@ -29,7 +29,17 @@ export interface VolumeGuard {
   inTurn<T>(uuid: string, use: () => Promise<T>): Promise<T>;
 }
 
-export function guardVolumes(drivers: Pick<Drivers, 'storage' | 'mirror'>, epochOf?: EpochOf): VolumeGuard {
+/**
+ * Runs `remove` once nothing else is changing the volume's device. A driver that has a queue of its own waits
+ * here, so that the permit is checked after that wait.
+ */
+export type RemovalTurn = (volume: PlacedDisk, remove: () => Promise<boolean>) => Promise<boolean>;
+
+export function guardVolumes(
+  drivers: Pick<Drivers, 'storage' | 'mirror'>,
+  epochOf?: EpochOf,
+  removalTurn: RemovalTurn = (_volume, remove) => remove(),
+): VolumeGuard {
   const turns = createTurns();
 
   function guarded(template: string, driver: StorageDriver): StorageDriver {
@@ -61,9 +71,11 @@ export function guardVolumes(drivers: Pick<Drivers, 'storage' | 'mirror'>, epoch
     delete: ({ template, spec }, permit, remove = () => storageOf(drivers, template).remove(spec)) =>
       turns.take(spec.uuid, async () => {
         if (usesDiskGate(template) && permit.holds()) await drivers.mirror.forget(spec.uuid, epochOf);
-        if (!permit.holds()) return false;
-        await remove();
-        return true;
+        return removalTurn({ template, spec }, async () => {
+          if (!permit.holds()) return false;
+          await remove();
+          return true;
+        });
       }),
     inTurn: turns.take,
   };

@@ -37,7 +37,7 @@ function stepFor(changes: Changes): string {
     is_current: true,
     configured: true,
     knows_peer: true,
-    has_left_peer: false,
+    is_fencing_off: false,
     link: plain_link,
     wanted: null,
     ...changes,
@@ -50,6 +50,7 @@ const cut = { connection: 'connecting', peer_role: null, peer_data: null } as co
 const apart = { ...cut, connection: 'standalone' } as const;
 const idle = { role: 'secondary' } as const;
 const alone = { peer: 'out-of-sync' } as const;
+const unfenced = { ...alone, is_fencing_off: true } as const;
 const secondary = { part: 'secondary', role: 'secondary', peer_role: 'primary' } as const;
 const deposed = { part: 'secondary', in_sync: false } as const;
 const target = { ...secondary, part: 'target', migrating: true, wanted: 'migration' } as const;
@@ -83,9 +84,30 @@ const cases: readonly (readonly [string, Changes, string])[] = [
   ],
   ['the owner leaves a replica that was removed', { peer: 'none' }, 'leave-peer'],
   ['the owner leaves a peer whose volume has failed', { ...alone, peer_data: 'detached' }, 'leave-peer'],
-  ['it leaves that peer only once', { ...alone, peer_data: 'detached', has_left_peer: true }, 'done'],
-  ['it turns fencing on again before it connects', { ...alone, ...apart, configured: false }, 'up'],
-  ['it turns fencing on again before the peer counts as in sync', { ...alone, configured: false }, 'up'],
+  [
+    'the owner also leaves a failed peer during a migration',
+    { ...alone, migrating: true, peer_data: 'detached' },
+    'leave-peer',
+  ],
+  [
+    'the owner leaves a replaced peer that may still connect',
+    { ...alone, ...cut, peer: 'none' },
+    'leave-peer',
+  ],
+  [
+    'the owner only disconnects if the log would not let it write alone',
+    { ...alone, ...cut, knows_peer: false, refuses_alone: true },
+    'disconnect',
+  ],
+  ['it need not leave a failed peer while fencing is off', { ...unfenced, peer_data: 'detached' }, 'done'],
+  ['it connects with fencing off', { ...unfenced, ...apart }, 'connect discard_peer'],
+  [
+    'fencing stays off during the resync',
+    { ...unfenced, connection: 'sync-source', peer_data: 'inconsistent' },
+    'done',
+  ],
+  ['fencing is turned on before the peer counts as in sync', unfenced, 'up'],
+  ['fencing is turned on when the guest has stopped', { ...unfenced, ...cut, ...idle }, 'up'],
   ['a permission to write alone is still on its way', { ...alone, may_record_sync: false }, 'done'],
   ['no secondary', { ...apart, peer: 'none' }, 'done'],
 

@@ -30,6 +30,8 @@ export interface ReplicaRecord {
    * replicas.
    */
   readonly contested?: boolean;
+  /** The Raft log would refuse `mirror-alone`, for example because another disk has failed. */
+  readonly refuses_alone?: boolean;
 }
 
 export interface ReplicaView {
@@ -62,8 +64,8 @@ export interface ReplicaView {
    * quorum.
    */
   readonly peer_leaves?: boolean;
-  /** The owner has left its peer, and has not seen it with a working volume since. */
-  readonly has_left_peer: boolean;
+  /** `leave-peer` has turned fencing off, and `up` has not turned it on again. */
+  readonly is_fencing_off: boolean;
   /** The use for which a job step is waiting to activate the disk, or null if no step is waiting. */
   readonly wanted: DiskUse | null;
 }
@@ -85,8 +87,8 @@ export type Step =
         /** Commits a new `mirror-alone` entry, and then resumes the frozen writes. */
         | 'resume-alone'
         /**
-         * Commits a new `mirror-alone` entry, and then disconnects without freezing the writes. The owner
-         * does this whenever it knows that the connection is about to end.
+         * Commits a new `mirror-alone` entry, turns fencing off, and disconnects without freezing the writes.
+         * The owner does this whenever it knows that the connection is about to end.
          */
         | 'leave-peer'
         | 'record-in-sync'
@@ -101,9 +103,9 @@ export function isConnected({ connection }: ReplicationStatus): boolean {
   return connection !== 'standalone' && connection !== 'connecting';
 }
 
-/** Whether the step makes the secondary node drop its connection to the owner. */
+/** Whether the step makes this node drop its connection to the owner. */
 export function dropsConnection({ kind }: Step, { part }: ReplicaRecord): boolean {
-  return part === 'secondary' && (kind === 'disconnect' || kind === 'reattach');
+  return part !== 'owner' && (kind === 'disconnect' || kind === 'reattach');
 }
 
 export function decide(view: ReplicaView): Step {
@@ -119,8 +121,8 @@ export function decide(view: ReplicaView): Step {
       owns && view.is_missing && record.peer === 'in-sync' && !record.owner_failed;
     return { kind: is_unreported_failure ? 'record-failed' : 'up' };
   }
-  const may_leave = owns && status.role === 'primary' && !record.owner_failed && !record.migrating;
-  if (view.peer_leaves && may_leave)
+  const may_leave = owns && status.role === 'primary' && !record.owner_failed && !record.refuses_alone;
+  if (view.peer_leaves && may_leave && !record.migrating)
     return status.connection === 'standalone' ? useStep(view, status) : { kind: 'leave-peer' };
   if (may_leave && isAboutToEnd(view, status)) return { kind: 'leave-peer' };
   return (
@@ -134,14 +136,23 @@ export function decide(view: ReplicaView): Step {
 
 /**
  * Whether one side is going to drop the connection, because the peer was replaced, has another address, or
- * must attach its volume again. A failed peer is left only once, because it reconnects if its agent is down.
+ * must attach its volume again. A pending attempt to connect counts, because it can succeed at any moment.
  */
 function isAboutToEnd(
-  { record, knows_peer, has_left_peer }: ReplicaView,
+  { record, knows_peer, is_fencing_off }: ReplicaView,
   status: ReplicationStatus,
 ): boolean {
-  if (!isConnected(status)) return false;
-  return !knows_peer || record.peer === 'none' || (status.peer_data === 'detached' && !has_left_peer);
+  if (status.connection === 'standalone') return false;
+  return !knows_peer || record.peer === 'none' || (status.peer_data === 'detached' && !is_fencing_off);
+}
+
+/**
+ * Fencing stays off until the peer has caught up, because a failing volume can end many connections before
+ * that, and the Raft log already allows writing without it.
+ */
+function needsFencing(record: ReplicaRecord, status: ReplicationStatus): boolean {
+  const writes_alone = record.part === 'owner' && status.role === 'primary' && record.peer !== 'in-sync';
+  return !writes_alone || status.peer_data === 'up-to-date';
 }
 
 /**
@@ -180,8 +191,12 @@ function stepDown(record: ReplicaRecord, status: ReplicationStatus): Step | null
   return { kind: status.frozen ? 'abandon-writes' : 'demote' };
 }
 
-function repairDevice({ record, configured }: ReplicaView, status: ReplicationStatus): Step | null {
-  if (status.data !== 'detached') return configured ? null : { kind: 'up' };
+function repairDevice(
+  { record, configured, is_fencing_off }: ReplicaView,
+  status: ReplicationStatus,
+): Step | null {
+  if (status.data !== 'detached')
+    return !configured || (is_fencing_off && needsFencing(record, status)) ? { kind: 'up' } : null;
   if (status.role === 'primary') return null;
   // The volume has missed writes, but would look complete once attached. The Raft log must mark it out of
   // sync first.

@@ -6,6 +6,7 @@ import type { Replication } from '../../../drivers/storage/replication.ts';
 import type { StorageDriver } from '../../../drivers/storage/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
+import type { AskNode } from '../../base/peer-calls.ts';
 import type { FindFault } from '../mirror/failing.ts';
 
 export interface DrbdLoopDeps {
@@ -13,6 +14,7 @@ export interface DrbdLoopDeps {
   readonly state: StateView;
   readonly drivers: Pick<Drivers, 'hypervisors' | 'storage'>;
   readonly node_uuid: string;
+  readonly ask: AskNode;
   /**
    * Returns null if the node has a valid lease and has applied the Raft log up to the index that the lease
    * names. Otherwise it returns the reason why not.

@@ -21,6 +21,7 @@ import { createQueue } from '../../../runtime/turns.ts';
 import type { MirrorLeft } from '../mirror/disk-memory.ts';
 import { decide, dropsConnection, type ReplicaView, type Step } from './decide.ts';
 import type { ReplicaDeps } from './deps.ts';
+import { freezesPeer, OwnerWait } from './owner-wait.ts';
 import { PeerWatch } from './peer-watch.ts';
 import { type LocalReplica, localSpec, recordedReplica, unrecordedReplica } from './records.ts';
 import { carryOut, type DeviceMemory, pairOf, recordAlone, settingsOf } from './steps.ts';
@@ -31,7 +32,6 @@ const retry_min_ms = 500;
 const retry_max_ms = 4_000;
 const reattach_max_ms = 300_000;
 const activate_timeout_ms = 30_000;
-const owner_leaves_timeout_ms = 10_000;
 const poll_ms = 100;
 const alone_attempts = 3;
 
@@ -42,7 +42,7 @@ export class DrbdDevice {
     settings: null,
     pair: null,
     link: null,
-    has_left_peer: false,
+    is_fencing_off: false,
     volume: 'present',
     resume_until_ms: 0,
   };
@@ -59,6 +59,7 @@ export class DrbdDevice {
   /** This node has only a kept replica, and its device has already been taken down. */
   #is_down = false;
   readonly #peer: PeerWatch;
+  readonly #owner_wait: OwnerWait;
   /** Steps that were taken since the device was last settled, and when each may be repeated. */
   readonly #retries = new Map<string, { readonly at_ms: number; readonly repeats: number }>();
 
@@ -66,6 +67,7 @@ export class DrbdDevice {
     this.#deps = deps;
     this.#uuid = uuid;
     this.#peer = new PeerWatch(deps, uuid);
+    this.#owner_wait = new OwnerWait(deps, uuid);
   }
 
   /** True if no change or fence-peer call is in progress, and no job is preparing the disk. */
@@ -97,6 +99,11 @@ export class DrbdDevice {
     this.#retries.clear();
   }
 
+  /** Call it in the turn of a job step that may turn fencing on, so that the next pass knows the setting. */
+  forgetFencing(): void {
+    if (this.#memory.is_fencing_off) Object.assign(this.#memory, { settings: null, is_fencing_off: false });
+  }
+
   /** Makes this side primary, if the Raft log allows that. */
   async activate(spec: DiskSpec, use: DiskUse): Promise<void> {
     const { env, state } = this.#deps;
@@ -117,21 +124,6 @@ export class DrbdDevice {
         throw new Error(`cannot activate disk ${spec.index} of ${spec.instance_name}: ${reason}`);
       await sleep(this.#deps.env, poll_ms);
     }
-  }
-
-  /** Whether the writes of a primary peer would freeze if this side dropped the connection. */
-  async wouldFreezePeer(spec: DiskSpec): Promise<boolean> {
-    const status = await this.#deps.replication.status(spec);
-    // DRBD does not freeze for the loss of a replica that it is still resyncing.
-    return status?.role === 'secondary' && status.peer_role === 'primary' && status.data !== 'inconsistent';
-  }
-
-  /** Gives a primary peer a moment to disconnect by itself, which does not freeze its writes. */
-  async #letOwnerLeave(spec: DiskSpec): Promise<void> {
-    const { env, isStopped } = this.#deps;
-    const end_ms = env.now_ms() + owner_leaves_timeout_ms;
-    while (env.now_ms() < end_ms && !isStopped() && (await this.wouldFreezePeer(spec)))
-      await sleep(env, poll_ms);
   }
 
   /**
@@ -208,10 +200,11 @@ export class DrbdDevice {
         }
         this.#is_down = false;
         step = await this.#nextStep(replica, wanted);
+        if (this.#owner_wait.mustWait(dropsConnection(step, replica.record) && freezesPeer(this.#status)))
+          return 'its primary node has not disconnected yet';
         if (step.kind === 'wait') return step.reason;
         if (step.kind === 'done') return this.#settled(replica);
         if (!this.#mayTake(step)) break;
-        if (dropsConnection(step, replica.record)) await this.#letOwnerLeave(replica.spec);
         await carryOut(this.#deps, replica, this.#memory, step);
       }
     } catch (error) {
@@ -226,11 +219,14 @@ export class DrbdDevice {
   async #takeDownIfKept(): Promise<void> {
     const { state, node_uuid, replication } = this.#deps;
     const disk = state.get('disks', this.#uuid);
-    if (this.#is_down || !disk || !isKeptOn(disk.mirror, node_uuid) || this.#deps.mayStart() !== null) return;
-    if (!this.#mayTake({ kind: 'disconnect' })) return;
-    Object.assign(this.#memory, { settings: null, pair: null, link: null });
+    if (this.#is_down || !disk || !isKeptOn(disk.mirror, node_uuid)) return;
     const spec = localSpec(volumeSpec(disk, '', 0), node_uuid);
-    await this.#letOwnerLeave(spec);
+    const is_current = this.#deps.mayStart() === null;
+    const is_waiting = this.#owner_wait.mustWait(
+      is_current && freezesPeer(await replication.anyStatus(spec)),
+    );
+    if (!is_current || is_waiting || !this.#mayTake({ kind: 'disconnect' })) return;
+    Object.assign(this.#memory, { settings: null, pair: null, link: null });
     await replication.down(spec);
     this.#is_down = true;
   }
@@ -242,7 +238,6 @@ export class DrbdDevice {
     const status = await deps.replication.status(replica.spec);
     this.#status = status;
     this.#peer.note(replica, status);
-    if (status?.peer_data && status.peer_data !== 'detached') memory.has_left_peer = false;
     const pair = pairOf(deps, replica);
     // If both replicas are in sync, a connection that was set up before this agent process started must lead
     // to the right peer, and can stay.
@@ -256,7 +251,7 @@ export class DrbdDevice {
       is_missing: memory.volume === 'missing',
       configured: memory.settings === settingsOf(deps, replica),
       knows_peer: memory.pair === pair,
-      has_left_peer: memory.has_left_peer,
+      is_fencing_off: memory.is_fencing_off,
       peer_leaves:
         replica.instance !== null &&
         replica.peer_node !== null &&

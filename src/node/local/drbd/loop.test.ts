@@ -7,6 +7,7 @@ import { volumeSpec } from '../../../config/disks/volume.ts';
 import type { Replication, ReplicationStatus } from '../../../drivers/storage/replication.ts';
 import type { StorageDriver } from '../../../drivers/storage/types.ts';
 import { createFakeWorld, node_uuid } from '../../../ops/testing/fake-world.ts';
+import { guardVolumes } from '../../base/host/volume-guard.ts';
 import { createDrbdLoop } from './loop.ts';
 
 const healthy: ReplicationStatus = {
@@ -30,11 +31,22 @@ const frozen: ReplicationStatus = {
 async function start(node: number, { is_woken = true } = {}) {
   const world = createFakeWorld();
   world.addInstance('web', { template: 'drbd' });
-  const host = { status: healthy, resumed: 0, now_ms: 0, ask: async (_disk: string) => false };
+  const host = {
+    status: healthy,
+    has_same_addresses: true,
+    peer_answers: true,
+    calls: [] as string[],
+    resumed: 0,
+    now_ms: 0,
+    ask: async (_disk: string) => false,
+  };
   const replication = {
     status: async () => host.status,
+    anyStatus: async () => host.status,
     up: async () => undefined,
-    connect: async () => undefined,
+    connect: async () => host.has_same_addresses,
+    leave: async () => void host.calls.push('leave'),
+    down: async () => void host.calls.push('down'),
     async resume() {
       host.resumed += 1;
       host.status = { ...host.status, frozen: false };
@@ -47,6 +59,8 @@ async function start(node: number, { is_woken = true } = {}) {
   const storage = {
     replication,
     info: async () => ({ exists: true, size: 128, path: '' }),
+    grow: async () => undefined,
+    remove: async () => void host.calls.push('remove'),
   } as unknown as StorageDriver;
   const proposals: { readonly type: Command['type']; commit(): void }[] = [];
   const timers: (() => void)[] = [];
@@ -59,6 +73,7 @@ async function start(node: number, { is_woken = true } = {}) {
     state: world.state,
     node_uuid: node_uuid(node),
     mayStart: () => null,
+    ask: (async () => assert.ok(host.peer_answers)) as never,
     drivers: { hypervisors: new Map(), storage: new Map([['drbd', storage]]) },
     propose: (command) =>
       new Promise<void>((commit) => void proposals.push({ type: command.type, commit })).then(
@@ -181,4 +196,103 @@ test('the target of a migration stops waiting for its disk when the source is lo
   world.apply({ type: 'node-health', time: 1, uuid: node_uuid(1), health: 'lost', reason: '', if_boot: 1 });
   await tick();
   assert.match(String(await Promise.race([ended, setImmediate('waiting')])), /not connected and in sync/);
+});
+
+test('an owner that finds a connection through other addresses leaves it without a freeze', async () => {
+  const { host, loop, commit } = await start(1, { is_woken: false });
+  host.has_same_addresses = false;
+  loop.wake();
+  await setImmediate();
+  await commit('mirror-alone');
+  assert.deepEqual(host.calls, ['leave']);
+});
+
+const on_secondary: ReplicationStatus = { ...healthy, role: 'secondary', peer_role: 'primary' };
+
+async function startFailedSecondary() {
+  const started = await start(2, { is_woken: false });
+  started.host.status = { ...on_secondary, data: 'detached' };
+  started.loop.wake();
+  await setImmediate();
+  await started.commit('mirror-alone');
+  return started;
+}
+
+test('a failed secondary attaches its volume again as soon as the owner has disconnected', async () => {
+  const { host, tick } = await startFailedSecondary();
+  await tick();
+  assert.deepEqual(host.calls, []);
+  host.status = { ...host.status, connection: 'connecting', peer_role: null, peer_data: null };
+  await tick();
+  assert.deepEqual(host.calls, ['down']);
+});
+
+test('a failed secondary disconnects by itself in the end, but not while the owner is lost', async () => {
+  const { world, host, tick } = await startFailedSecondary();
+  const setHealth = (health: 'lost' | 'returning') =>
+    world.apply({ type: 'node-health', time: 1, uuid: node_uuid(1), health, reason: '', if_boot: 1 });
+  setHealth('lost');
+  for (let count = 0; count < 10; count += 1) await tick();
+  assert.deepEqual(host.calls, []);
+  setHealth('returning');
+  for (let count = 0; count < 5; count += 1) await tick();
+  assert.equal(host.calls[0], 'down');
+});
+
+test('a failed secondary does not disconnect while the owner is silent but not declared lost', async () => {
+  const { host, tick } = await startFailedSecondary();
+  host.peer_answers = false;
+  for (let count = 0; count < 10; count += 1) await tick();
+  assert.deepEqual(host.calls, []);
+  host.peer_answers = true;
+  for (let count = 0; count < 5; count += 1) await tick();
+  assert.equal(host.calls[0], 'down');
+});
+
+test('the owner leaves a failed peer again after a growth has turned fencing on', async () => {
+  const { host, loop, tick, commit, disk } = await start(1);
+  host.status = { ...healthy, peer_data: 'detached' };
+  await tick();
+  await commit('mirror-alone');
+  await commit('mirror-alone');
+  await tick();
+  assert.deepEqual(host.calls, ['leave']);
+  await loop.storage.get('drbd')!.grow(volumeSpec(disk(), 'web', 0));
+  await tick();
+  await commit('mirror-alone');
+  assert.deepEqual(host.calls, ['leave', 'leave']);
+});
+
+function deleteReplica({ loop, disk }: Awaited<ReturnType<typeof start>>, holds: () => boolean) {
+  const guard = guardVolumes({ storage: loop.storage, mirror: {} as never }, undefined, loop.removalTurn);
+  return guard.delete({ template: 'drbd', spec: volumeSpec(disk(), 'web', 0) }, { holds } as never);
+}
+
+test('a deletion that has waited for a change of the device checks its permit afterwards', async () => {
+  const started = await start(1);
+  const { host, tick, commit } = started;
+  host.status = frozen;
+  await tick();
+  let holds = true;
+  const deleted = deleteReplica(started, () => holds);
+  await setImmediate();
+  holds = false;
+  host.status = { ...frozen, connection: 'standalone' };
+  await commit('mirror-alone');
+  assert.deepEqual([await deleted, host.calls], [false, []]);
+});
+
+test('a stale replica is not deleted while a primary is connected to it', async () => {
+  const started = await start(2, { is_woken: false });
+  const { world, host, disk } = started;
+  // `world.apply` would also play the deletion of the stale replica.
+  const about = { time: 1, uuid: disk().instance, if_epoch: 1 };
+  world.state.apply(world.state.index + 1, { type: 'mirror-secondary', ...about, node: null });
+  host.status = on_secondary;
+  await assert.rejects(
+    deleteReplica(started, () => true),
+    /has not disconnected/,
+  );
+  host.status = { ...on_secondary, connection: 'connecting', peer_role: null, peer_data: null };
+  assert.deepEqual([await deleteReplica(started, () => true), host.calls], [true, ['remove']]);
 });

@@ -8,14 +8,18 @@ import { isKeptOn } from '../../../config/disks/kept-replicas.ts';
 import type { Disk } from '../../../config/model.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
 import { startTask } from '../../../runtime/task.ts';
+import type { RemovalTurn } from '../../base/host/volume-guard.ts';
 import type { MirrorLeft } from '../mirror/disk-memory.ts';
 import type { DrbdLoopDeps, ReplicaDeps } from './deps.ts';
 import { DrbdDevice } from './device.ts';
+import { freezesPeer } from './owner-wait.ts';
 import { localSpec } from './records.ts';
 
 export interface DrbdLoop {
   /** The host's storage drivers. The one for DRBD activates a disk only if the Raft log allows it. */
   readonly storage: ReadonlyMap<string, StorageDriver>;
+  /** The `remove` method of the DRBD driver may be called only within this turn. */
+  readonly removalTurn: RemovalTurn;
   progress(): readonly MirrorLeft[];
   /** The UUIDs of the disks that are primary here, and are connected, connecting or frozen. */
   replicating(): Promise<readonly string[]>;
@@ -33,6 +37,7 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
   if (storage?.replication === undefined)
     return {
       storage: drivers.storage,
+      removalTurn: (_volume, remove) => remove(),
       progress: () => [],
       replicating: async () => [],
       wake: () => undefined,
@@ -73,6 +78,16 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
 
   return {
     storage: new Map([...drivers.storage, [template, guardedDriver(deps, storage, deviceOf)]]),
+    removalTurn({ template: own_template, spec }, remove) {
+      if (own_template !== template) return remove();
+      return deviceOf(spec.uuid).inTurn(async () => {
+        // A disk that is still in the configuration may be in use, and only this replica is going away.
+        const is_stale = state.get('disks', spec.uuid)?.mirror?.stale?.includes(node_uuid);
+        if (is_stale && freezesPeer(await deps.replication.anyStatus(localSpec(spec, node_uuid))))
+          throw new Error('the primary node has not disconnected from this replica yet');
+        return remove();
+      });
+    },
     progress: () => [...devices.values()].flatMap((device) => device.progress() ?? []),
     async replicating() {
       const found = localDisks().map(async ({ uuid }) =>
@@ -119,18 +134,16 @@ function guardedDriver(
     info: (spec) => storage.info(local(spec)),
     create: (spec) => make(spec, (own) => storage.create(own)),
     copy: (spec, source, options) => make(spec, (own) => storage.copy(own, source, options)),
-    grow: (spec) => inTurn(spec, (own) => storage.grow(own)),
-    deactivate: (spec) => inTurn(spec, (own) => storage.deactivate(own)),
-    remove: (spec) =>
-      inTurn(spec, async (own) => {
-        // A disk that is still in the configuration may be in use, and only this replica is going away.
-        // Waiting here would outdate the permit for the deletion, so the caller must try again.
-        const is_stale = deps.state.get('disks', spec.uuid)?.mirror?.stale?.includes(deps.node_uuid);
-        if (is_stale && (await deviceOf(spec.uuid).wouldFreezePeer(own)))
-          throw new Error('the primary node has not disconnected from this replica yet');
-        deviceOf(spec.uuid).reset(null);
-        return storage.remove(own);
+    grow: (spec) =>
+      inTurn(spec, (own) => {
+        deviceOf(spec.uuid).forgetFencing();
+        return storage.grow(own);
       }),
+    deactivate: (spec) => inTurn(spec, (own) => storage.deactivate(own)),
+    remove(spec) {
+      deviceOf(spec.uuid).reset(null);
+      return storage.remove(local(spec));
+    },
     async activate(spec, use) {
       const device = deviceOf(spec.uuid);
       await device.activate(spec, use);

@@ -30,7 +30,7 @@ function localReplica(
   mirror: DiskMirror,
   instance: Instance | null,
   node_uuid: string,
-  contested = false,
+  refusals: Pick<ReplicaRecord, 'contested' | 'refuses_alone'> = {},
 ): LocalReplica | null {
   if (!mirror.nodes.includes(node_uuid)) return null;
   const peer_node = mirror.nodes.find((node) => node !== node_uuid) ?? null;
@@ -41,7 +41,7 @@ function localReplica(
     in_sync: mirror.in_sync.includes(node_uuid),
     peer: peer_node === null ? 'none' : mirror.in_sync.includes(peer_node) ? 'in-sync' : 'out-of-sync',
     owner_failed: mirror.own_failed === true,
-    contested,
+    ...refusals,
   };
   return { spec, mirror, instance, record, peer_node };
 }
@@ -58,13 +58,10 @@ export function recordedReplica(
   const instance = state.get('instances', disk.instance);
   if (instance === undefined || instance.forthcoming || disk.mirror === undefined) return null;
   const spec = volumeSpec(disk, instance.name, instance.disks.indexOf(disk.uuid));
-  return localReplica(
-    spec,
-    disk.mirror,
-    instance,
-    node_uuid,
-    secondaryRefusal(state, instance, 'resync') !== null,
-  );
+  return localReplica(spec, disk.mirror, instance, node_uuid, {
+    contested: secondaryRefusal(state, instance, 'resync') !== null,
+    refuses_alone: secondaryRefusal(state, instance, 'outdate') !== null,
+  });
 }
 
 /**

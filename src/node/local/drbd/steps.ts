@@ -17,14 +17,15 @@ export interface DeviceMemory {
   /** The value of {@link pairOf} when the device was last connected. */
   pair: string | null;
   link: LinkOptions | null;
-  /** This side has left its peer, and has not seen it with a working volume since. */
-  has_left_peer: boolean;
+  is_fencing_off: boolean;
   /** `missing` means that the volume has vanished unexpectedly, and `removed` that a job deleted it. */
   volume: 'present' | 'missing' | 'removed';
   /** The time until which a `resume` call that failed may still take effect. */
   resume_until_ms: number;
 }
 
+/** Stands for a connection whose addresses were changed while no agent was running. */
+const other_pair = 'other addresses';
 const late_resume_ms = 60_000;
 /**
  * This is longer than the time that the hypervisor driver waits for the memory of a large guest to be freed.
@@ -72,6 +73,7 @@ async function bringUp(deps: ReplicaDeps, replica: LocalReplica, memory: DeviceM
   if (size < spec.size && replica.record.part !== 'owner') await deps.storage.grow(spec);
   await deps.replication.up(spec);
   memory.settings = settings;
+  memory.is_fencing_off = false;
   // `up` also sets network options, so the options of the link must be set again.
   memory.link = null;
 }
@@ -89,8 +91,16 @@ async function connect(
   };
   memory.link = null;
   memory.pair = pairOf(deps, replica);
-  await deps.replication.connect(replica.spec, { ...addresses, ...link });
-  memory.link = link;
+  if (await deps.replication.connect(replica.spec, { ...addresses, ...link })) memory.link = link;
+  else memory.pair = other_pair;
+}
+
+async function leave(deps: ReplicaDeps, { spec }: LocalReplica, memory: DeviceMemory): Promise<void> {
+  const { settings } = memory;
+  // If the call fails, fencing may be on or off. The device must then be configured again.
+  Object.assign(memory, { settings: null, is_fencing_off: false });
+  await deps.replication.leave(spec);
+  Object.assign(memory, { settings, is_fencing_off: true });
 }
 
 /** Kills the local guest, so that it never sees the completion of writes that are about to be discarded. */
@@ -150,11 +160,7 @@ export async function carryOut(
       return recordAlone(deps, replica);
     case 'leave-peer':
       await recordAlone(deps, replica);
-      // This makes `up` turn fencing on again before the device connects or its peer counts as in sync.
-      memory.settings = null;
-      await replication.leave(spec);
-      memory.has_left_peer = true;
-      return;
+      return leave(deps, replica, memory);
     case 'resume-alone':
       await recordAlone(deps, replica);
       return resume(deps, replica, memory);
