@@ -71,11 +71,23 @@ function wentBack({ owner, owner_log }: Instance): boolean {
  * Returns whether the instance has replicated disks and was already down, so that it had no other node to go
  * to. A planned move does not qualify.
  */
-function hadNoOtherReplica(state: StateView, { disks, owner_log }: Instance): boolean {
-  const was_down = ['horizon', 'power', 'word', 'boot', 'released'].includes(
-    owner_log.at(-1)?.evidence.kind ?? '',
-  );
+function hadNoOtherReplica(state: StateView, instance: Instance): boolean {
+  const { disks, owner_log } = instance;
+  const was_down =
+    ['horizon', 'power', 'word', 'boot', 'released'].includes(owner_log.at(-1)?.evidence.kind ?? '') ||
+    didNotStart(state, instance);
   return was_down && disks.some((uuid) => state.get('disks', uuid)?.mirror !== undefined);
+}
+
+/** Whether repair is moving the instance because its guest cannot start on a node that is otherwise up. */
+function didNotStart(state: StateView, { name }: Instance): boolean {
+  return state
+    .list('jobs')
+    .flatMap(({ ops }) => ops)
+    .some(
+      ({ status, input }) =>
+        status === 'running' && input['skein_cause'] === 'does-not-start' && input['instance_name'] === name,
+    );
 }
 
 function against(node: Node, may_be_drained: boolean): string | null {

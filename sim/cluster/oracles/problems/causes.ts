@@ -149,6 +149,17 @@ function hasBadReplica(scene: Scene, instance: Instance): boolean {
   });
 }
 
+/**
+ * A primary replica that has failed stays unusable for a start until the guest has moved, even if its storage
+ * works again. That lasts for as long as the secondary node cannot take the guest.
+ */
+function cannotLeaveFailedReplica(scene: Scene, instance: Instance): boolean {
+  const running = scene.guests.running(instance);
+  if (running === undefined || !disksOf(scene.state, instance).some(({ mirror }) => mirror?.own_failed))
+    return false;
+  return scene.guests.exposures(scene, instance, running).includes('no-target');
+}
+
 /** The product dates these events by the wall clock, so a wrong clock may prolong their reports. */
 const pastEvent = (test: (scene: Scene, instance: Instance) => boolean): Cause => ({
   ...ofInstance((scene, instance) => scene.cluster.hosts.some(hasWrongClock) || test(scene, instance)),
@@ -193,7 +204,9 @@ const causes: Readonly<Partial<Record<ProblemKind, Cause>>> = {
   ),
   'instance-not-stopped': ofInstance((scene, instance) => processesOf(scene, instance).length > 0),
   'instance-unknown': ofInstance((scene, { owner }) => isNodeAbsent(scene, owner.node)),
-  'disk-failing': ofInstance(hasBadReplica),
+  'disk-failing': ofInstance(
+    (scene, instance) => hasBadReplica(scene, instance) || cannotLeaveFailedReplica(scene, instance),
+  ),
   'replica-missing': ofInstance(hasBadReplica),
   'replica-unreachable': ofInstance((scene, instance) =>
     disksOf(scene.state, instance).some(({ mirror }) =>
