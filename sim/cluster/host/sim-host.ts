@@ -234,7 +234,7 @@ export class SimHost {
     if (watchdog_ms !== undefined)
       this.#watchdog = new SimWatchdog(this.#world, this.#kernel, watchdog_ms, () => this.#reset());
     this.#world.mirrors.joined(this.#kernel, this.mirrors);
-    this.#world.drbd.booted(this.#kernel, this.ip);
+    this.#world.drbd.booted(this.#kernel, [this.ip, this.secondary_ip ?? this.ip]);
     this.#note(`power on, boot ${this.#boots}`);
     this.#startKeeper(this.#kernel);
   }

@@ -35,7 +35,7 @@ class Pair {
   boot(name: Name): void {
     Object.assign(this.net.hosts.get(name)?.kernel ?? {}, { on: false });
     const kernel = { host: name, on: true, frozen: false, whenOn: (act: () => void) => act() };
-    this.net.booted(kernel as Kernel, name);
+    this.net.booted(kernel as Kernel, [name]);
     const host = this.net.hosts.get(name)!;
     host.askAgent = async () => this.asked.push(name) > 0 && this.allows;
     if (!host.volumes.has('disk')) host.volumes.set('disk', newVolume(8));

@@ -30,7 +30,7 @@ export interface Addresses {
  */
 export interface DrbdHost {
   readonly kernel: Kernel;
-  readonly ip: string;
+  readonly ips: readonly string[];
   readonly volumes: Map<string, Volume>;
   readonly devices: Map<string, Device>;
   /** How the fence-peer handler reaches the agent; null while none has registered. */
@@ -97,9 +97,9 @@ export class DrbdNet implements Surroundings {
     return Math.max(0, (this.#congested_until_ms.get(host) ?? 0) - this.time.now_ms);
   }
 
-  booted(kernel: Kernel, ip: string): void {
+  booted(kernel: Kernel, ips: readonly string[]): void {
     const volumes = this.hosts.get(kernel.host)?.volumes ?? new Map();
-    this.hosts.set(kernel.host, { kernel, ip, volumes, devices: new Map(), askAgent: null });
+    this.hosts.set(kernel.host, { kernel, ips, volumes, devices: new Map(), askAgent: null });
   }
 
   addDevice({ kernel, devices }: DrbdHost, disk: string, volume: Volume): Device {
@@ -109,7 +109,7 @@ export class DrbdNet implements Surroundings {
   }
 
   findPeer(device: Device): Device | undefined {
-    const there = [...this.hosts.values()].find(({ ip }) => ip === device.link?.peer_ip);
+    const there = [...this.hosts.values()].find(({ ips }) => ips.includes(device.link?.peer_ip ?? ''));
     const peer = there?.devices.get(device.disk);
     if (peer === undefined || peer.link?.peer_ip !== device.link?.local_ip) return undefined;
     return this.addresses.get(device)?.port === this.addresses.get(peer)?.port ? peer : undefined;
