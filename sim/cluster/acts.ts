@@ -168,6 +168,7 @@ export type Act =
       /** If set, the client asks only this host, and only once. */
       readonly by?: string;
     }
+  /** `request` can also be an opcode, for a job that an agent has submitted. */
   | { readonly do: 'cancel'; readonly request: string; readonly host: string }
   /**
    * Makes the job of a request pause at the next point at which its opcode allows that. A `why` of null lets

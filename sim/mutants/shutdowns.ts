@@ -20,6 +20,15 @@ export const shutdown_mutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'cancel-ends-the-shutdown',
+    danger: 'Canceling the job of a host that is being switched off gets its guests killed.',
+    simulator: 'scenarios',
+    scenario: 'shutdown-job-is-canceled',
+    edits: [
+      { file: 'src/node/cluster/shutdown/host-shutdown.ts', find: ' && service_requests === 0', replace: '' },
+    ],
+  },
+  {
     name: 'only-the-job-stops-guests',
     danger: 'Without a quorum, guests are killed with their host and never get their power button.',
     simulator: 'cluster',

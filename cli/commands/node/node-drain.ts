@@ -96,8 +96,11 @@ export async function goDownCommand(
   const node_name = name ?? own_name;
   if (node_name === own_name && !options.submit && !options.printJobid && !options.dryRun) {
     const priority = parsePriority(options.priority ?? 'normal');
+    // systemd sets this variable only for the commands that stop a service.
+    const is_service_stopping = session.terminal.env['SERVICE_RESULT'] !== undefined;
+    const reason = jobReason(session, options);
     const status = await withStopTime(session, limits, (fitted) =>
-      prepareOwnHost(session, { ...fitted, priority, reason: jobReason(session, options) }),
+      prepareOwnHost(session, { ...fitted, is_service_stopping, priority, reason }),
     );
     if (status !== null) return status;
   }

@@ -64,3 +64,10 @@ test('the unit itself has the longer timeout during the stop, in case systemd is
   assert.match(during_stop, /^TimeoutStopSec=1200s$/m);
   assert.ok(!existsSync(drop_in));
 });
+
+test('the agent is told whether go-down runs as the stop command of the service', async () => {
+  for (const env of [{}, { SERVICE_RESULT: 'success' }]) {
+    await goDown(5, env as Record<string, string>);
+    assert.equal(agent.requests.at(-1)?.params['is_service_stopping'], 'SERVICE_RESULT' in env);
+  }
+});

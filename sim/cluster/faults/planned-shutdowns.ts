@@ -54,7 +54,11 @@ export class PlannedShutdowns {
     };
     look();
     agent
-      .call('host.prepare-shutdown', { time_limit: limit_s, shutdown_timeout: limit_s })
+      .call('host.prepare-shutdown', {
+        time_limit: limit_s,
+        shutdown_timeout: limit_s,
+        is_service_stopping: true,
+      })
       .then(
         () => was_frozen || this.#judgeGuests(kernel),
         (error: Error) => cluster.note(host.name, `cannot prepare its shutdown: ${error.message}`),

@@ -47,7 +47,7 @@ export class Clients {
 
   cancel(request: string, host: SimHost): void {
     const jobs = this.#cluster.leader()?.member.state.list('jobs') ?? [];
-    const job = jobs.find((one) => one.request_id === request)?.id;
+    const job = jobs.find(({ request_id, ops }) => [request_id, ops[0]?.input.OP_ID].includes(request))?.id;
     if (job === undefined) return;
     this.#cluster.note('client', `cancels job ${job}`);
     // The call may fail because the job has ended or the host is down.

@@ -13,6 +13,7 @@ export const shutdown_methods = {
     params: z.object({
       time_limit: seconds.optional(),
       shutdown_timeout: seconds.default(120),
+      is_service_stopping: z.boolean().default(false),
       priority: z.int().min(-20).max(19).default(0),
       reason: z
         .array(z.tuple([z.string().max(256), z.string().max(4096), z.number()]))

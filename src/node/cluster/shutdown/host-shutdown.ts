@@ -30,6 +30,8 @@ export interface PrepareRequest {
   readonly time_limit?: number | undefined;
   /** The time that a guest gets to shut down, in seconds. */
   readonly shutdown_timeout: number;
+  /** The service is being stopped, so canceling the job ends only the moves, and not the shutdown. */
+  readonly is_service_stopping: boolean;
   readonly priority: number;
   readonly reason: Job['reason'];
 }
@@ -204,6 +206,8 @@ export function createHostShutdown(deps: ShutdownDeps): HostShutdown {
   const runPrepare = createRunner<{ job: Job | null }>(deps);
   const runCluster = createRunner<null>(deps);
   let powering_off_until_ms = 0;
+  /** A request of the service manager may join a preparation that an administrator has begun. */
+  let service_requests = 0;
 
   async function prepare(request: PrepareRequest, tell: Tell, emit: Listener): Promise<{ job: Job | null }> {
     const since_ms = env.now_ms();
@@ -220,7 +224,7 @@ export function createHostShutdown(deps: ShutdownDeps): HostShutdown {
         tell(`cannot submit the job that moves the guests: ${error.message}`, 'warn');
         return null;
       });
-      if (job?.status === 'canceled') return { job };
+      if (job?.status === 'canceled' && service_requests === 0) return { job };
       has_leader = await reachesLeader(deps);
     }
     const plan: Departure = {
@@ -255,7 +259,15 @@ export function createHostShutdown(deps: ShutdownDeps): HostShutdown {
   }
 
   return {
-    prepare: (request, listener) => runPrepare(listener, (tell, emit) => prepare(request, tell, emit)),
+    async prepare(request, listener) {
+      const count = Number(request.is_service_stopping);
+      service_requests += count;
+      try {
+        return await runPrepare(listener, (tell, emit) => prepare(request, tell, emit));
+      } finally {
+        service_requests -= count;
+      }
+    },
     shutDownCluster: (timeout_s, listener) =>
       runCluster(listener, (tell, emit) => shutDown(timeout_s, true, tell, emit)),
     followCluster(timeout_s) {
