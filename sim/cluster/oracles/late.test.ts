@@ -50,6 +50,28 @@ test('an instance is given to a node that is drained, or that has no room for it
   assert.match(String(small), /^O9: instance web is given to \S+, which is then to run \d+ MiB of 1$/);
 });
 
+test('a drained secondary takes a guest that cannot start, but not one that repair has stopped', () => {
+  for (const was_running of [false, true]) {
+    const breaches: string[] = [];
+    const oracle = new PlacementOracle(1_000_000, (what) => breaches.push(what));
+    const stateOn = (owner: string) => {
+      const instance = { uuid: 'u', name: 'web', owner: { node: owner }, owner_log: [], disks: ['d'] };
+      const op = { status: 'running', input: { skein_cause: 'does-not-start', instance_name: 'web' } };
+      const rows = {
+        instances: instance,
+        jobs: { ops: [op] },
+        disks: { mirror: {} },
+        nodes: { ...node, drained: true, vm_capable: true },
+      };
+      return { get: (table) => rows[table], list: (table) => [rows[table]] };
+    };
+    oracle.look('leader', stateOn('primary'));
+    if (was_running) oracle.runs('u', false);
+    oracle.look('leader', stateOn('secondary'));
+    assert.equal(breaches.length, Number(was_running));
+  }
+});
+
 test('a standstill: the explanation names the lost node and what keeps the instance there, or there is none', () => {
   const lines = ['web: admin state up', 'node n1 is lost: gone', 'not HA-managed: it waits'];
   assert.equal(unexplained('n1', true, lines), null);

@@ -110,6 +110,7 @@ export class Oracles {
   unfenced = false;
 
   runs(host: string, instance: string, runs: boolean): void {
+    this.placement.runs(instance, runs);
     const hosts = this.#running.get(instance) ?? new Set<string>();
     this.#running.set(instance, hosts);
     if (!runs) {

@@ -18,6 +18,9 @@ export class PlacementOracle {
    */
   #of: unknown = null;
   readonly #owners = new Map<string, string>();
+  #state: StateView | null = null;
+  /** The instances whose guests still ran while repair was moving them because they supposedly did not. */
+  readonly #were_running = new Set<string>();
 
   /** @param total_memory_mib The memory of each host. */
   constructor(total_memory_mib: number, fail: (what: string) => void) {
@@ -33,6 +36,7 @@ export class PlacementOracle {
     const known = of === this.#of;
     if (!known) this.#owners.clear();
     this.#of = of;
+    this.#state = state;
     for (const instance of state.list('instances')) {
       const before = this.#owners.get(instance.uuid);
       const { node } = instance.owner;
@@ -42,8 +46,16 @@ export class PlacementOracle {
     }
   }
 
+  /** Call it whenever a guest begins to run or halts. */
+  runs(uuid: string, runs: boolean): void {
+    const instance = this.#state?.get('instances', uuid);
+    if (runs) this.#were_running.delete(uuid);
+    else if (instance && didNotStart(this.#state!, instance)) this.#were_running.add(uuid);
+  }
+
   #judge(state: StateView, instance: Instance, node: Node | undefined): void {
-    const may_be_drained = wentBack(instance) || hadNoOtherReplica(state, instance);
+    const may_be_drained =
+      wentBack(instance) || hadNoOtherReplica(state, instance, this.#were_running.has(instance.uuid));
     const wrong = node === undefined ? 'a node that does not exist' : against(node, may_be_drained);
     if (wrong !== null) this.#fail(`O9: instance ${instance.name} is given to ${wrong}`);
     if (instance.admin_state !== 'up') return;
@@ -71,11 +83,11 @@ function wentBack({ owner, owner_log }: Instance): boolean {
  * Returns whether the instance has replicated disks and was already down, so that it had no other node to go
  * to. A planned move does not qualify.
  */
-function hadNoOtherReplica(state: StateView, instance: Instance): boolean {
+function hadNoOtherReplica(state: StateView, instance: Instance, was_running: boolean): boolean {
   const { disks, owner_log } = instance;
   const was_down =
     ['horizon', 'power', 'word', 'boot', 'released'].includes(owner_log.at(-1)?.evidence.kind ?? '') ||
-    didNotStart(state, instance);
+    (!was_running && didNotStart(state, instance));
   return was_down && disks.some((uuid) => state.get('disks', uuid)?.mirror !== undefined);
 }
 
