@@ -99,6 +99,12 @@ const cases: readonly (readonly [string, Changes, string])[] = [
     { ...alone, ...cut, knows_peer: false, refuses_alone: true },
     'disconnect',
   ],
+  [
+    'an owner that may not write alone keeps its old addresses',
+    { knows_peer: false, refuses_alone: true },
+    'done',
+  ],
+  ['its secondary keeps them too', { ...secondary, knows_peer: false, refuses_alone: true }, 'done'],
   ['it need not leave a failed peer while fencing is off', { ...unfenced, peer_data: 'detached' }, 'done'],
   ['it connects with fencing off', { ...unfenced, ...apart }, 'connect discard_peer'],
   [

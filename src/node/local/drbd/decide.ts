@@ -128,6 +128,7 @@ export function decide(view: ReplicaView): Step {
   return (
     (owns ? null : stepDown(record, status)) ??
     repairDevice(view, status) ??
+    (keepsOldAddresses(view, status) ? useStep(view, status) : null) ??
     (owns ? ownerStep(view, status) : null) ??
     linkStep(view, status) ??
     useStep(view, status)
@@ -144,6 +145,15 @@ function isAboutToEnd(
 ): boolean {
   if (status.connection === 'standalone') return false;
   return !knows_peer || record.peer === 'none' || (status.peer_data === 'detached' && !is_fencing_off);
+}
+
+/**
+ * Whether both sides keep a connection although an address has changed. The guest cannot continue without
+ * it, for example because a volume of the owner has failed, so the change waits until the guest has moved.
+ */
+function keepsOldAddresses({ record, knows_peer }: ReplicaView, status: ReplicationStatus): boolean {
+  const are_in_sync = record.in_sync && record.peer === 'in-sync';
+  return !knows_peer && are_in_sync && record.refuses_alone === true && isConnected(status);
 }
 
 /**
