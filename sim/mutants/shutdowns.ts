@@ -25,7 +25,11 @@ export const shutdown_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     scenario: 'shutdown-job-is-canceled',
     edits: [
-      { file: 'src/node/cluster/shutdown/host-shutdown.ts', find: ' && service_requests === 0', replace: '' },
+      {
+        file: 'src/node/cluster/shutdown/host-shutdown.ts',
+        find: ' && service_requests.size === 0',
+        replace: '',
+      },
     ],
   },
   {

@@ -63,12 +63,11 @@ const hasLevel = ({ world }: ShutdownDeps): boolean =>
 async function runJob(
   deps: ShutdownDeps,
   request: PrepareRequest,
-  limit_ms: number,
+  movesUntil: () => number,
   emit: Listener,
 ): Promise<Job | null> {
   const { env, state, node_uuid, boot } = deps.world;
   const { time_limit, shutdown_timeout, priority, reason } = request;
-  const end_ms = env.now_ms() + limit_ms + job_allowance_ms;
   const op = {
     OP_ID: go_down_id,
     node_name: state.get('nodes', node_uuid)?.name,
@@ -86,7 +85,7 @@ async function runJob(
     const job = state.get('jobs', jobKey(id));
     if (job !== undefined && job !== shown) emit({ type: 'job', job });
     shown = job ?? shown;
-    if (shown?.end_timestamp != null || env.now_ms() >= end_ms) return shown;
+    if (shown?.end_timestamp != null || env.now_ms() >= movesUntil() + job_allowance_ms) return shown;
     if (deps.lease.left_ms() === 0 && !(await reachesLeader(deps))) return shown;
     await sleep(env, poll_ms);
   }
@@ -206,31 +205,37 @@ export function createHostShutdown(deps: ShutdownDeps): HostShutdown {
   const runPrepare = createRunner<{ job: Job | null }>(deps);
   const runCluster = createRunner<null>(deps);
   let powering_off_until_ms = 0;
-  /** A request of the service manager may join a preparation that an administrator has begun. */
-  let service_requests = 0;
+  /**
+   * The pending requests of the service manager. One may join a preparation that an administrator has begun,
+   * and its limit then applies too, because the service manager kills the guests if it has to wait longer.
+   */
+  const service_requests = new Set<{ readonly moves_until_ms: number }>();
+  const limitOf = ({ time_limit }: PrepareRequest): number =>
+    time_limit === undefined ? (haParams(state).host_shutdown_ms ?? 300_000) : time_limit * 1000;
 
   async function prepare(request: PrepareRequest, tell: Tell, emit: Listener): Promise<{ job: Job | null }> {
     const since_ms = env.now_ms();
     // When `cluster shutdown` switches the host off, the service manager calls this again, and nothing is
     // left to do.
     if (since_ms < powering_off_until_ms && (await localGuests(world)).length === 0) return { job: null };
-    const { host_shutdown_ms = 300_000 } = haParams(state);
-    const limit_ms = request.time_limit === undefined ? host_shutdown_ms : request.time_limit * 1000;
+    const limit_ms = limitOf(request);
+    const movesUntil = (): number =>
+      Math.min(since_ms + limit_ms, ...service_requests.values().map(({ moves_until_ms }) => moves_until_ms));
     const guest_ms = request.shutdown_timeout * 1000;
     let has_leader = await reachesLeader(deps);
     let job: Job | null = null;
     if (has_leader) {
-      job = await runJob(deps, request, limit_ms, emit).catch((error: Error) => {
+      job = await runJob(deps, request, movesUntil, emit).catch((error: Error) => {
         tell(`cannot submit the job that moves the guests: ${error.message}`, 'warn');
         return null;
       });
-      if (job?.status === 'canceled' && service_requests === 0) return { job };
+      if (job?.status === 'canceled' && service_requests.size === 0) return { job };
       has_leader = await reachesLeader(deps);
     }
     const plan: Departure = {
       since_ms,
       deadline_ms: env.now_ms() + guest_ms,
-      wait_until_ms: since_ms + limit_ms + guest_ms + kill_allowance_ms,
+      wait_until_ms: movesUntil() + guest_ms + kill_allowance_ms,
       for_all: false,
       due: async (waiting) => waiting,
     };
@@ -260,12 +265,12 @@ export function createHostShutdown(deps: ShutdownDeps): HostShutdown {
 
   return {
     async prepare(request, listener) {
-      const count = Number(request.is_service_stopping);
-      service_requests += count;
+      const own = { moves_until_ms: env.now_ms() + limitOf(request) };
+      if (request.is_service_stopping) service_requests.add(own);
       try {
         return await runPrepare(listener, (tell, emit) => prepare(request, tell, emit));
       } finally {
-        service_requests -= count;
+        service_requests.delete(own);
       }
     },
     shutDownCluster: (timeout_s, listener) =>
