@@ -42,6 +42,8 @@ export class OwnerWait {
       this.#since_ms = null;
       return false;
     }
+    if (this.#since_ms === null)
+      env.log('info', 'waiting for the primary node to disconnect a DRBD device', { disk: this.#disk });
     const instance = state.get('instances', state.get('disks', this.#disk)?.instance ?? '');
     const owner = state.get('nodes', instance?.owner.node ?? '');
     if (this.#since_ms === null || (owner !== undefined && isLost(owner))) this.#since_ms = env.now_ms();
