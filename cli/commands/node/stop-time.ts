@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { longest_service_moves_ms } from '../../../src/config/ha/ha-parameters.ts';
+import { hostShutdownMs, longest_service_moves_ms } from '../../../src/config/ha/ha-parameters.ts';
 import type { Session } from '../../runtime/session.ts';
 
 /**
@@ -26,8 +26,7 @@ async function configuredLimit(session: Session): Promise<number> {
   const question = { resource: 'cluster', fields: ['ha'], stale: true } as const;
   // Ignore errors, because the shutdown must be attempted even if this query fails.
   const answer = await session.call('query', question, { timeout_ms: ask_timeout_ms }).catch(() => null);
-  const { host_shutdown_ms = 300_000 } = (answer?.rows[0]?.['ha'] ?? {}) as { host_shutdown_ms?: number };
-  return Math.ceil(host_shutdown_ms / 1000);
+  return Math.ceil(hostShutdownMs((answer?.rows[0]?.['ha'] ?? {}) as { host_shutdown_ms?: number }) / 1000);
 }
 
 /**

@@ -149,6 +149,11 @@ export function storedHa<T extends Partial<HaValues>>(ha: T): T {
   return stored;
 }
 
+/** The time limit for moving instances off a host that is shutting down. */
+export function hostShutdownMs(ha: { readonly host_shutdown_ms?: number }): number {
+  return ha.host_shutdown_ms ?? ha_parameters.host_shutdown_ms.default;
+}
+
 /**
  * The maximum time for moving guests away while systemd stops the service. systemd forces the reboot or
  * poweroff after 30 minutes, and the remaining guests and the host's other services must have stopped by

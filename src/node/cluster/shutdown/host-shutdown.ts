@@ -5,6 +5,7 @@
  */
 
 import { levelHasCommand } from '../../../config/commands.ts';
+import { hostShutdownMs } from '../../../config/ha/ha-parameters.ts';
 import { haParams } from '../../../config/ha/ha-settings.ts';
 import { isDisarmedForShutdown } from '../../../config/ha/planned-shutdown.ts';
 import { cluster_key, jobKey, meta_key } from '../../../config/keys.ts';
@@ -211,7 +212,7 @@ export function createHostShutdown(deps: ShutdownDeps): HostShutdown {
    */
   const service_requests = new Set<{ readonly moves_until_ms: number }>();
   const limitOf = ({ time_limit }: PrepareRequest): number =>
-    time_limit === undefined ? (haParams(state).host_shutdown_ms ?? 300_000) : time_limit * 1000;
+    time_limit === undefined ? hostShutdownMs(haParams(state)) : time_limit * 1000;
 
   async function prepare(request: PrepareRequest, tell: Tell, emit: Listener): Promise<{ job: Job | null }> {
     const since_ms = env.now_ms();

@@ -8,6 +8,7 @@
  */
 
 import { levelHasCommand } from '../../../config/commands.ts';
+import { hostShutdownMs } from '../../../config/ha/ha-parameters.ts';
 import type { Cluster, HostShutdown, Node } from '../../../config/model.ts';
 import type { EvacuationMove } from '../../../placement/allocate/evacuation-plan.ts';
 import { counted } from '../../../text/quantities.ts';
@@ -86,9 +87,9 @@ export const nodeGoDown: Opcode<GoDownParams> = {
     ctx.intend((preview) => previewGoingDown(preview, given.node));
     // There is no rollback, because even a partly finished job helps the shutdown.
     ctx.pointOfNoReturn();
+    const limitSeconds = (): number => given.time_limit ?? hostShutdownMs(clusterOf(ctx.state).ha) / 1000;
     const { node, drained, may_drain, log_drains, how, until_s } = await ctx.learn('plan', () => {
       const found = needNode(ctx.state, given.node);
-      const { host_shutdown_ms = 300_000 } = clusterOf(ctx.state).ha;
       return {
         node: { name: found.name, uuid: found.uuid, boot: given.skein_boot ?? found.boot },
         log_drains: levelHasCommand(clusterOf(ctx.state).feature_level, 'node-going-down'),
@@ -100,7 +101,7 @@ export const nodeGoDown: Opcode<GoDownParams> = {
           : {},
         drained: found.drained && found.returns !== 'undrained',
         how: howItGoesDown(ctx, found),
-        until_s: ctx.wall() + (given.time_limit ?? host_shutdown_ms / 1000),
+        until_s: ctx.wall() + limitSeconds(),
       };
     });
     // A node that an administrator had drained stays drained when it returns.
@@ -112,7 +113,7 @@ export const nodeGoDown: Opcode<GoDownParams> = {
         : { type: 'node-set', ...about, changes },
     ]);
     await ctx.log(`node ${node.name} is shutting down: ${shutdown_descriptions[how]}`);
-    const limit_s = given.time_limit ?? (clusterOf(ctx.state).ha.host_shutdown_ms ?? 300_000) / 1000;
+    const limit_s = limitSeconds();
     const leftMs = (): number => {
       const left_s = until_s - ctx.wall();
       // If more time is left than the limit allows, the wall clock has gone back. The host cannot wait that

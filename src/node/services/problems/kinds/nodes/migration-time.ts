@@ -3,7 +3,7 @@
  */
 import type { StateView } from '../../../../../config/api.ts';
 import { isLocal } from '../../../../../config/disk-templates.ts';
-import { longest_service_moves_ms } from '../../../../../config/ha/ha-parameters.ts';
+import { hostShutdownMs, longest_service_moves_ms } from '../../../../../config/ha/ha-parameters.ts';
 import type { Cluster, Instance, Node } from '../../../../../config/model.ts';
 import { fillBeParams, fillHvParam } from '../../../../../config/params.ts';
 import { clusterOf } from '../../../../../ops/opcodes/common/lookup.ts';
@@ -29,13 +29,12 @@ function hasOtherHost(state: StateView, uuid: string): boolean {
 
 function tooSlow(state: StateView, node: Node): readonly Found<'migration-too-slow'>[] {
   const cluster = clusterOf(state);
-  const { host_shutdown, host_shutdown_ms = 300_000 } = cluster.ha;
-  if (host_shutdown === 'stop') return [];
+  if (cluster.ha.host_shutdown === 'stop') return [];
   const times = state.find('instances', `owner ${node.uuid}`).map((each) => secondsFor(cluster, each));
   const total_s = times.reduce((sum, seconds) => sum + seconds, 0);
   // This is a lower bound: no order of the migrations can be faster.
   const needed_s = Math.ceil(Math.max(total_s / movesAtATime(cluster), ...times));
-  const limit_ms = Math.min(host_shutdown_ms, longest_service_moves_ms);
+  const limit_ms = Math.min(hostShutdownMs(cluster.ha), longest_service_moves_ms);
   if (needed_s * 1000 <= limit_ms || !hasOtherHost(state, node.uuid)) return [];
   const otherwise =
     needed_s * 1000 <= longest_service_moves_ms
