@@ -53,13 +53,18 @@ function setUp(t: TestContext, body: string) {
 }
 
 test('export gets its disk and a pipe, and a slow reader loses none of its output', async (t) => {
-  const { sizes, exportTo } = setUp(
+  // The size serves the progress report, so nothing waits for it once the script has ended. This script
+  // therefore runs until the size has arrived.
+  const { top, sizes, exportTo } = setUp(
     t,
     `set -e; [ "$EXPORT_INDEX $EXPORT_DEVICE $EXPORT_DISK_PATH" = "1 $DISK_1_PATH $DISK_1_PATH" ]
-     echo 12345 >&$EXP_SIZE_FD; head -c 150000 /dev/zero | dd of=/dev/stdout`,
+     echo 12345 >&$EXP_SIZE_FD; until [ -e "$0.go" ]; do sleep 0.02; done
+     head -c 150000 /dev/zero | dd of=/dev/stdout`,
   );
   let size = 0;
   await exportTo(async (dump) => {
+    await waitFor('the expected size', 10_000, () => sizes.length > 0);
+    writeFileSync(join(top, 'demo', 'export.go'), '');
     for await (const bytes of dump) size += await sleep(150, bytes.length);
   });
   assert.deepEqual([size, sizes], [150_000, [12_345]]);
