@@ -22,7 +22,7 @@ import { type Opcode, OpError } from '../types.ts';
 import { toPlain } from './args-hash.ts';
 import { DryRunEnds, dryContext } from './dry-run.ts';
 import { reportIntention } from './dry-run-report.ts';
-import { createOpRun, type OpRun } from './op-context.ts';
+import { createOpRun, type OpRun, type RunContext } from './op-context.ts';
 import {
   CommandRefused,
   EngineStopped,
@@ -47,6 +47,7 @@ export interface JobRunner {
 export interface JobPlan {
   readonly job: Job;
   readonly locks: readonly LockRequest[];
+  readonly borrowLocks: RunContext['borrowLocks'];
   /** If set, the job must not run (bad parameters or an unmet dependency) and fails with this error. */
   readonly reject: OpError | null;
 }
@@ -88,7 +89,7 @@ export function runJob(
   }
 
   async function runOp(op: number, recorded: readonly Step[], version: number): Promise<Ending> {
-    const run = createOpRun(session, id, op, recorded);
+    const run = createOpRun(session, id, op, recorded, plan.borrowLocks);
     const begun = rollbackInLog(run.records);
     let failure: Failure;
     if (begun) failure = begun;

@@ -199,6 +199,7 @@ async function runOp(
   const { ended } = runJob(session, new Map([...opcodes, [opcode.id, { ...opcode, run }]]), {
     job,
     locks: job.locks,
+    borrowLocks: () => [],
     reject: null,
   });
   async function watch(): Promise<void> {

@@ -153,3 +153,22 @@ test('guest starts overtake a job that waits for their node at most max_overtake
   table.release(1);
   assert.deepEqual(table.grant(10), [2]);
 });
+
+test('a job borrows only free locks, and keeps them until it borrows others or ends', () => {
+  const table = createLockTable();
+  table.request(1, 0, [shared('node/a')]);
+  table.request(2, 0, [exclusive('node/b')]);
+  assert.deepEqual(table.grant(10), [1, 2]);
+  assert.deepEqual(table.borrow(1, ['node/a', 'node/b', 'node/c', 'node/d']), ['node/b']);
+  table.request(3, 0, [exclusive('node/c')]);
+  table.request(4, 0, [exclusive('node/d')]);
+  table.request(5, 0, [exclusive('node/a')]);
+  assert.deepEqual(table.grant(10), []);
+  table.borrow(1, ['node/c']);
+  assert.deepEqual(table.grant(10), [4], 'the job keeps the lock that it has requested');
+  table.borrow(1, ['node/a', 'node/c']);
+  table.drop(1, ['node/a']);
+  assert.deepEqual(table.grant(10), [], 'a borrowed lock outlasts the release of the requested one');
+  table.release(1);
+  assert.deepEqual(table.grant(10), [3, 5]);
+});

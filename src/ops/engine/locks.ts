@@ -3,7 +3,7 @@
  * term has its own table.
  *
  * Guarantees:
- * - A job gets all of its locks together or none of them, so there is no deadlock.
+ * - A job gets all of its locks together or none of them, and never waits for more, so there is no deadlock.
  * - Only one job at a time holds an exclusive lock.
  * - The queue is ordered by priority, then by job ID. A job cannot take a lock that conflicts with the
  *   request of a job ahead of it, so jobs of equal priority do not starve.
@@ -49,7 +49,13 @@ export interface LockTable {
   request(job: number, priority: number, wishes: readonly LockWish[], is_brief?: boolean): void;
   /** Returns the locks that a job holds. */
   heldBy(job: number): readonly LockRequest[];
-  /** Releases some of a job's locks. */
+  /**
+   * Lends a running job shared locks at once, in place of those that it has borrowed before. They are not
+   * recorded in the Raft log. Returns the names that it does not get, because another job holds them
+   * exclusively.
+   */
+  borrow(job: number, names: readonly string[]): readonly string[];
+  /** Releases some of a job's locks. A lock that it has also borrowed stays in effect. */
   drop(job: number, names: readonly string[]): void;
   /** Releases all locks of a job and removes it from the queue. */
   release(job: number): void;
@@ -103,6 +109,7 @@ export function createLockTable(): LockTable {
   /** Maps a lock name to its holders, and each holder's job ID to whether it holds the lock exclusively. */
   const holders = new Map<string, Map<number, boolean>>();
   const owned = new Map<number, readonly LockRequest[]>();
+  const borrowed = new Map<number, ReadonlySet<string>>();
   const queue = new Map<number, Waiter>();
 
   const order = (among: Iterable<Waiter> = queue.values()): Waiter[] =>
@@ -151,11 +158,27 @@ export function createLockTable(): LockTable {
     }
   }
 
+  function borrow(job: number, names: readonly string[]): readonly string[] {
+    const own = new Set(owned.get(job)?.map(({ name }) => name));
+    const shared = (name: string): LockRequest => ({ name, exclusive: false });
+    const refused = names.filter((name) => conflict(job, [shared(name)], holders) !== null);
+    const lent = new Set(names).difference(new Set(refused));
+    letGo(job, [...(borrowed.get(job)?.difference(own) ?? [])]);
+    enter(holders, job, [...lent.difference(own)].map(shared));
+    if (lent.size === 0) borrowed.delete(job);
+    else borrowed.set(job, lent);
+    return refused;
+  }
+
   return {
+    borrow,
     drop(job, names) {
       const had = owned.get(job);
       if (had === undefined) return;
-      letGo(job, names);
+      letGo(
+        job,
+        names.filter((name) => !borrowed.get(job)?.has(name)),
+      );
       owned.set(
         job,
         had.filter(({ name }) => !names.includes(name)),
@@ -184,6 +207,7 @@ export function createLockTable(): LockTable {
     heldBy: (job) => owned.get(job) ?? [],
     release(job) {
       queue.delete(job);
+      borrow(job, []);
       letGo(
         job,
         (owned.get(job) ?? []).map(({ name }) => name),

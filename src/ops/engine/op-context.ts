@@ -44,6 +44,11 @@ export interface RunContext extends OpContext {
    * recorded result and does not call `make`.
    */
   commitNow(name: string, make: () => readonly JobCommand[] | null): Promise<readonly unknown[] | null>;
+  /**
+   * Takes shared locks without waiting, in place of those that the job has borrowed before, and returns the
+   * names of those that other jobs hold exclusively. The result is not recorded, so call it inside `learn`.
+   */
+  borrowLocks(names: readonly string[]): readonly string[];
   /** The name of the recorded step that a replay asks for next; null if nothing is recorded from here on. */
   upcoming(): string | null;
   /** Whether the opcode has passed its point of no return. A replay knows that from its first step on. */
@@ -134,7 +139,13 @@ export interface OpRun {
   replayedAll(): boolean;
 }
 
-export function createOpRun(session: Session, job: number, op: number, recorded: readonly Step[]): OpRun {
+export function createOpRun(
+  session: Session,
+  job: number,
+  op: number,
+  recorded: readonly Step[],
+  borrowLocks: RunContext['borrowLocks'],
+): OpRun {
   const { ports } = session;
   const journal = createStepJournal(session, job, op, recorded);
   const { begin, record, checkCanceled } = journal;
@@ -218,6 +229,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     upcoming: () => journal.upcoming()?.name ?? null,
     isPastNoReturn: () => journal.past_no_return,
     foretell: () => undefined,
+    borrowLocks,
     promised: session.promised,
     answerIfDry: () => undefined,
     is_dry: false,

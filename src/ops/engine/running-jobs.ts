@@ -62,6 +62,11 @@ export function createRunningJobs(
     const runner = runJob(urgent.has(job.id) ? repair_session : session, opcodes, {
       job,
       locks: held,
+      borrowLocks(names) {
+        const refused = locks.borrow(job.id, names);
+        onFreed();
+        return refused;
+      },
       reject,
     });
     runners.set(job.id, runner);

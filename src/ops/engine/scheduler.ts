@@ -4,7 +4,9 @@
  */
 import type { StateView } from '../../config/api.ts';
 import { levelHasCommand } from '../../config/commands.ts';
-import { cluster_key, meta_key } from '../../config/keys.ts';
+import { cluster_key, jobKey, meta_key } from '../../config/keys.ts';
+import { nodeLock } from '../opcodes/common/lookup.ts';
+import { recordedChoices } from '../planning/choices.ts';
 import type { JobWait, Opcode } from '../types.ts';
 import { createInterruptions } from './interruptions.ts';
 import { hasStarted, isFinal } from './job-runner.ts';
@@ -99,6 +101,18 @@ export function createScheduler(
       running.releaseSpareLocks();
   }
 
+  /**
+   * Locks the nodes to which running jobs are about to give an instance. The former leader may only have lent
+   * these locks, so the jobs' records lack them. An evacuation leaves the locks to its child jobs.
+   */
+  function lockChosenNodes(): void {
+    for (const choice of recordedChoices(state)) {
+      if (choice.kind !== 'move') continue;
+      const { OP_ID } = state.get('jobs', jobKey(choice.job))!.ops[choice.op]!.input;
+      if (!opcodes.get(OP_ID)?.waits_for_jobs) locks.borrow(choice.job, [nodeLock(choice.node, false).name]);
+    }
+  }
+
   return {
     session,
     doing: running.doing,
@@ -108,6 +122,7 @@ export function createScheduler(
       const started = unfinished.filter(hasStarted);
       rules.renew();
       for (const job of started) locks.retake(job.id, job.locks);
+      lockChosenNodes();
       for (const job of started) rules.count(job);
       for (const job of started) running.run(job, job.locks, null);
       for (const job of unfinished) if (!hasStarted(job)) waiting.admit(job.id);

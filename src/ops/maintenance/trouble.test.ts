@@ -48,7 +48,7 @@ test('a host that is silent for a moment while copies are waited for is waited f
     onHalt: (_unknown, why) => assert.fail(why),
     onProgress: () => undefined,
   });
-  const { context } = createOpRun(session, 1, 0, []);
+  const { context } = createOpRun(session, 1, 0, [], () => []);
   async function ask(): Promise<readonly unknown[]> {
     let answer: string | null | undefined;
     void lastingTrouble(context).then((found) => (answer = found));
@@ -86,7 +86,7 @@ test('a resync is waited for as long as it advances', async () => {
     onProgress: () => undefined,
   });
   let answer: string | null | undefined;
-  void lastingTrouble(createOpRun(session, 1, 0, []).context).then((found) => (answer = found));
+  void lastingTrouble(createOpRun(session, 1, 0, [], () => []).context).then((found) => (answer = found));
   while (answer === undefined) {
     world.advance(600_000);
     await setImmediate();

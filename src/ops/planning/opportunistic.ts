@@ -1,12 +1,15 @@
 /**
- * Implements the parameter `opportunistic_locking`. A job that uses it does not wait for node locks, and
- * chooses among the nodes whose locks it got.
+ * Lets a job choose among the nodes whose locks are free, instead of waiting for the others. Failovers do
+ * that, and so does a job with the parameter `opportunistic_locking`.
  */
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
+import type { Node } from '../../config/model.ts';
 import type { LockWish } from '../engine/locks.ts';
+import type { RunContext } from '../engine/op-context.ts';
 import { nodeLock } from '../opcodes/common/lookup.ts';
 import { wrongInput } from '../params.ts';
+import { OpError } from '../types.ts';
 
 /** Returns shared locks on all nodes that might be chosen. */
 export function candidateLocks(state: StateView, opportunistic: boolean): readonly LockWish[] {
@@ -28,11 +31,35 @@ export function nodesNotHeld(state: StateView, job: number): readonly string[] {
     .map(({ uuid }) => uuid);
 }
 
-/** Returns the UUIDs of the nodes that some job has locked exclusively. */
-export function nodesTaken(state: StateView): readonly string[] {
-  const locks = state.find('jobs', 'open').flatMap((job) => job.locks.filter(({ exclusive }) => exclusive));
-  const taken = new Set(locks.map(({ name }) => name));
-  return state.list('nodes').flatMap(({ uuid }) => (taken.has(nodeLock(uuid, true).name) ? uuid : []));
+/**
+ * Lets a job choose among nodes whose locks it has not requested. The free nodes are locked during the
+ * choice, and the chosen one stays locked, so that no other job drains or tests it before the guest arrives.
+ * Call it inside `ctx.learn`, in a plan that records the choice for the next leader.
+ * @param choose Receives the UUIDs of the nodes that other jobs have locked exclusively.
+ * @throws OpError if `choose` returns one of them all the same.
+ */
+export async function chooseFreeNode<T extends { readonly node: Pick<Node, 'uuid' | 'name'> }>(
+  ctx: RunContext,
+  choose: (taken: readonly string[]) => Promise<T>,
+): Promise<T> {
+  const lockOf = (uuid: string): string => nodeLock(uuid, false).name;
+  const nodes = ctx.state.list('nodes').map(({ uuid }) => uuid);
+  const refused = new Set(ctx.borrowLocks(nodes.map(lockOf)));
+  let kept: readonly string[] = [];
+  try {
+    const chosen = await choose(nodes.filter((uuid) => refused.has(lockOf(uuid))));
+    const { uuid, name } = chosen.node;
+    if (refused.has(lockOf(uuid)))
+      throw new OpError(
+        'OpPrereqError',
+        `node ${name} is locked by another job`,
+        'temp_insufficient_resources',
+      );
+    kept = [lockOf(uuid)];
+    return chosen;
+  } finally {
+    ctx.borrowLocks(kept);
+  }
 }
 
 /** @throws OpError if opportunistic locking is combined with an explicit node. */

@@ -170,6 +170,7 @@ class RunningPreview implements Preview {
       uuid: async () => draw.uuid(),
       until: async (holds) => holds(),
       probe: async (node) => ports.evidence(node) === null,
+      borrowLocks: () => [],
       upcoming: () => null,
       isPastNoReturn: () => false,
       log: async () => undefined,

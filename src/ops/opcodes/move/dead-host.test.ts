@@ -4,6 +4,7 @@ import { createFakeWorld, node_uuid } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 import { runsOn, strandWeb, web } from '../../testing/scenario.ts';
 import { NodeCallError } from '../../types.ts';
+import { locksToLeave } from './dead-host.ts';
 
 const op = (verb: string, more = {}) => ({
   OP_ID: `OP_INSTANCE_${verb}`,
@@ -74,4 +75,17 @@ test('a start that fails on the new node leaves the instance stopped', async () 
   });
   assert.match(String(await runOp(world, op('STARTUP'))), /no kernel/);
   assert.equal(web(world)!.admin_state, 'down');
+});
+
+test('the start of an instance whose primary replica is outdated locks the secondary node', () => {
+  const world = createFakeWorld();
+  world.addInstance('web', { template: 'mirror', up: false });
+  const outdated = [{ node: node_uuid(1), fault: 'missing' }];
+  function get(table, key) {
+    const found = world.state.get(table, key);
+    return table === 'disks' ? { ...found, mirror: { ...found.mirror, outdated } } : found;
+  }
+  const locksSecondary = (state) => locksToLeave(state, 'web').some(({ name }) => name === 'node/node-2');
+  assert.equal(locksSecondary(world.state), false);
+  assert.equal(locksSecondary({ get, find: (table, term) => world.state.find(table, term) }), true);
 });

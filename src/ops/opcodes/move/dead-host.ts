@@ -17,6 +17,7 @@ import { whyUnusable } from '../../planning/pick-node.ts';
 import { inTurn, toMove, toPower, toRemove } from '../../preview/intentions.ts';
 import {
   clusterOf,
+  diskLocks,
   findInstance,
   instanceLocks,
   isLost,
@@ -53,8 +54,10 @@ function findStranded(state: StateView, ref: string): Instance | undefined {
     : undefined;
 }
 
-export const locksToLeave = (state: StateView, ref: string): readonly LockRequest[] =>
-  findStranded(state, ref) ? moveLocks(state, ref, null) : instanceLocks(state, ref);
+export function locksToLeave(state: StateView, ref: string): readonly LockRequest[] {
+  if (findStranded(state, ref)) return moveLocks(state, ref, null);
+  return hasOutdatedPrimary(state, ref) ? diskLocks(state, ref, false) : instanceLocks(state, ref);
+}
 
 /** Returns a node that can delete the instance's disks. Its free capacity does not matter. */
 function heirOf(state: StateView, instance: Instance): Node | undefined {

@@ -189,3 +189,53 @@ test('while older agents may be members, a failed start is not tried elsewhere',
   assert.match(await run(world, { target_node: 'n2' }), /was moved to node n2, but did not start there/);
   assert.deepEqual(acts(world), ['stop n1', 'start n2 2']);
 });
+
+for (const [reason, failing, unmounted] of [
+  ['fails its check', [], true],
+  ['cannot start the guest', ['instance.start n2'], false],
+]) {
+  for (const leaders of [1, 2]) {
+    const change = leaders === 1 ? '' : ', even under a new leader';
+    test(`the node that a repair chooses when its target ${reason} is not drained before the guest arrives${change}`, async () => {
+      const world = createFakeWorld(3);
+      world.addInstance('web');
+      world.nodes.get(node_uuid(2)).unmounted = unmounted;
+      loseFirstNode(world);
+      const answer = Promise.withResolvers();
+      let is_checking = false;
+      const hooks = {
+        async call(call, count) {
+          failingCalls(failing).call(call, count);
+          if (call.verb !== 'node.check' || call.node !== node_uuid(3)) return;
+          is_checking = true;
+          await answer.promise;
+        },
+      };
+      const first = lead(world, 1, hooks);
+      const [repair] = world.submit([{ ...failover, skein_repair: true, target_node: 'n2' }]);
+      await settle(world, () => is_checking);
+      if (leaders === 2) first.stop();
+      const [drain] = world.submit([{ OP_ID: 'OP_NODE_SET_PARAMS', node_name: 'n3', drained: true }]);
+      if (leaders === 2) lead(world, 2, hooks);
+      await settle(world, () => world.job(drain).status !== 'queued');
+      assert.equal(world.job(drain).status, 'waiting');
+      answer.resolve();
+      await settle(world, () => ended(world, repair) && ended(world, drain));
+      assert.deepEqual([runsOn(world), world.job(drain).status], [['n3'], 'success']);
+    });
+  }
+}
+
+test('a repair does not fall back to a drained secondary node while another job has locked it', async () => {
+  const world = setUp([], 'mirror');
+  await runOp(world, { OP_ID: 'OP_NODE_SET_PARAMS', node_name: 'n2', drained: true });
+  world.apply({ type: 'node-boot', time: 2, uuid: node_uuid(1), boot: 2 });
+  loseFirstNode(world);
+  const [delay] = world.submit([{ OP_ID: 'OP_TEST_DELAY', duration: 60, on_nodes: ['n2'], no_locks: false }]);
+  await settle(world, () => world.job(delay).status === 'running');
+  const repair = { skein_repair: true, target_node: 'n1' };
+  assert.match(await run(world, repair), /node n2 is locked by another job/);
+  await settle(world, () => ended(world, delay));
+  assert.equal(await run(world, repair), 'null');
+  assert.deepEqual(runsOn(world), ['n2']);
+});

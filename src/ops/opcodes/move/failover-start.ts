@@ -14,7 +14,7 @@ import type { Owner } from '../../../config/model.ts';
 import { infoOf } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { replanStep } from '../../planning/choices.ts';
-import { lockedByOthers, nodesTaken } from '../../planning/opportunistic.ts';
+import { chooseFreeNode, lockedByOthers } from '../../planning/opportunistic.ts';
 import { pickTarget } from '../../planning/pick-node.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
@@ -150,14 +150,10 @@ async function pickNext(
   let target = back;
   const may_move = may_go_on && (by !== 'repair' || repairMayMove(ctx, facts.uuid));
   if (may_move && (back === null || by !== 'named')) {
-    const left_out: PassedOver = [
-      ...passed,
-      ...(was_stopped ? [[source, 'is the source node'] as const] : []),
-      ...lockedByOthers(nodesTaken(state)),
-    ];
-    const picked = await pickTarget(ctx, needInstance(state, facts.uuid), null, false, left_out).catch(
-      asOpError,
-    );
+    const left_out: PassedOver = was_stopped ? [...passed, [source, 'is the source node']] : passed;
+    const picked = await chooseFreeNode(ctx, (taken) =>
+      pickTarget(ctx, needInstance(state, facts.uuid), null, false, [...left_out, ...lockedByOthers(taken)]),
+    ).catch(asOpError);
     if (!(picked instanceof OpError)) target = picked.node;
   }
   if (target === null) return {};

@@ -30,7 +30,7 @@ import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, moveEnv, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, name, nullable, optional, parser, wrongInput } from '../../params.ts';
-import { lockedByOthers, nodesNotHeld, nodesTaken } from '../../planning/opportunistic.ts';
+import { chooseFreeNode, lockedByOthers, nodesNotHeld } from '../../planning/opportunistic.ts';
 import {
   admitOnReplica,
   built_in_allocator,
@@ -253,12 +253,16 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
     holder || given.heir || soundNodeIn(state, instance) ? null : outdatedPrimary(state, instance);
   if (undecided !== null)
     throw new OpError('OpPrereqError', undecided, 'wrong_state', because('replica-outdated'));
+  const choose = (locked: readonly string[]): Promise<Picked> =>
+    chooseTarget(ctx, instance, given, rebooted, passed, leftOut(ctx, asked, facts.uuid, locked));
+  // A job with a named target has locked no other node.
+  const lacks_locks = asked.target !== null && given.target === null;
   const { node: target, warning } =
     holder === facts.owner.node
       ? { node: needNode(state, holder), warning: '' }
       : holder
         ? await pickCopy(ctx, instance, new Set([holder]), needNode(state, holder), false)
-        : await chooseTarget(ctx, instance, given, rebooted, passed, leftOut(ctx, asked, facts.uuid));
+        : await (lacks_locks ? chooseFreeNode(ctx, choose) : choose(nodesNotHeld(state, ctx.job)));
   const source = sourceNow();
   const compared = target.uuid === facts.owner.node ? null : comparisonProblem(state, instance);
   const difference = compared?.differs
@@ -300,17 +304,14 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
   };
 }
 
-/**
- * Returns the nodes that a repair may not choose. A repair with a named target has locked no other node, so
- * it may use any node that no other job has locked.
- */
+/** Returns the nodes that a repair may not choose. */
 function leftOut(
   ctx: RunContext,
-  { skein_repair, skein_cause, target }: FailoverParams,
+  { skein_repair, skein_cause }: FailoverParams,
   uuid: string,
+  locked: readonly string[],
 ): PassedOver {
   if (!skein_repair) return [];
-  const locked = target === null ? nodesNotHeld(ctx.state, ctx.job) : nodesTaken(ctx.state);
   return [...lockedByOthers(locked), ...unfitNodes(ctx, uuid, skein_cause, true)];
 }
 
