@@ -2,6 +2,8 @@
  * Waits for the first reports of nodes. A new leader does not know the capacity and capabilities of any node
  * yet, and no leader knows those of a node that has just joined.
  */
+import { horizonMs } from '../../config/ha/failover-timeout.ts';
+import { haParams } from '../../config/ha/ha-settings.ts';
 import type { Node } from '../../config/model.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { OpError } from '../types.ts';
@@ -24,14 +26,28 @@ export async function awaitNodeReports(
 }
 
 /**
+ * Waits for the reports of nodes without which the job would fail. One of them may be the former leader,
+ * whose agent is restarting, so each gets as long as it may be silent before it is declared lost.
+ */
+export async function awaitNeededReports(
+  ctx: Pick<RunContext, 'until' | 'ports' | 'state'>,
+  nodes: readonly string[],
+): Promise<void> {
+  const { ports, state } = ctx;
+  const ha = haParams(state);
+  const isKnown = (uuid: string): boolean => ports.live(uuid) !== undefined || ports.evidence(uuid) !== null;
+  await ctx.until(() => nodes.every(isKnown), Math.max(timeout_ms, horizonMs(ha, ha)), 'a heartbeat');
+}
+
+/**
  * Requires a report from the node, because a guest may only go to a node whose free capacity is known.
  * @throws OpError
  */
 export async function needHeard(
-  ctx: Pick<RunContext, 'until' | 'ports'>,
+  ctx: Pick<RunContext, 'until' | 'ports' | 'state'>,
   { uuid, name }: Pick<Node, 'uuid' | 'name'>,
 ): Promise<void> {
-  await awaitNodeReports(ctx, () => [uuid]);
+  await awaitNeededReports(ctx, [uuid]);
   if (ctx.ports.live(uuid) === undefined)
     throw new OpError('OpPrereqError', `no recent heartbeat from node ${name}; try again`, 'wrong_state');
 }

@@ -27,7 +27,7 @@ import type { PassedOver } from '../opcodes/move/target-check.ts';
 import { oneOf, type Param, wrongInput } from '../params.ts';
 import type { Choice, ChosenInstance, NewChoice } from '../placement-types.ts';
 import { OpError } from '../types.ts';
-import { awaitNodeReports, needHeard } from './await-node-reports.ts';
+import { awaitNeededReports, awaitNodeReports, needHeard } from './await-node-reports.ts';
 import { asksByBallooning, firstAnswer } from './balloon-asks.ts';
 import { countedMemory, leastMemory } from './ballooning.ts';
 import { deviceNeeds, nodeDevices } from './device-view.ts';
@@ -116,7 +116,7 @@ export async function pickNode(
   let answer = await choose();
   const unreported = answer.refused.filter(({ code }) => code === 'no-live-data').map(({ node }) => node);
   if (answer.nodes === null && unreported.length > 0) {
-    await awaitNodeReports(ctx, () => unreported);
+    await awaitNeededReports(ctx, unreported);
     answer = await choose();
   }
   if (answer.nodes === null && locked.length > 0) {

@@ -122,3 +122,33 @@ test('a leader that has heard nobody yet places a new instance when it has', asy
   await settle(world, () => ended(world, id), 1_000);
   assert.equal(world.job(id).status, 'success');
 });
+
+for (const op of [
+  { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'db', target_node: 'n2' },
+  {
+    OP_ID: 'OP_INSTANCE_CREATE',
+    mode: 'create',
+    instance_name: 'web',
+    disk_template: 'mirror',
+    disks: [{ size: 64 }],
+    nics: [],
+    no_install: true,
+    wait_for_sync: false,
+  },
+]) {
+  test(`${op.OP_ID} waits for a node that it needs and whose agent takes 8 s to restart`, async () => {
+    const world = createFakeWorld(2);
+    world.addInstance('db');
+    world.silent.add(node_uuid(2));
+    lead(world, 2);
+    const [id] = world.submit([op]);
+    await settle(world, () => world.job(id).status === 'running');
+    let rounds = 0;
+    // Each round of `settle` asks 20 times and advances the clock by 250 ms.
+    await settle(world, () => ++rounds > 20 * 32);
+    assert.equal(world.job(id).status, 'running');
+    world.silent.delete(node_uuid(2));
+    await settle(world, () => ended(world, id));
+    assert.equal(world.job(id).status, 'success', JSON.stringify(world.job(id).ops[0].result));
+  });
+}
