@@ -104,6 +104,17 @@ test('a call that begins just after a reboot waits until the new boot is recorde
   assert.deepEqual([rig.calls.length, rig.env.timers], [1, 0]);
 });
 
+test('a call that may have reached a new boot is not given up while that boot is being recorded', async () => {
+  const rig = createRig((signal, attempt) => (attempt === 1 ? frozen(signal) : Promise.resolve('made')));
+  const made = rig.call().catch((error) => error.code);
+  await rig.env.advance(100);
+  rig.evidence = { kind: 'boot', text: 'node1 has rebooted' };
+  await rig.env.advance(2_000);
+  rig.evidence = null;
+  await rig.env.advance(200);
+  assert.equal(await made, 'made');
+});
+
 test('an abort ends the wait at once, also between two attempts', async () => {
   const rig = createRig(frozen);
   const canceled = assert.rejects(rig.call(), { code: 'canceled' });

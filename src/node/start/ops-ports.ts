@@ -119,8 +119,8 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
   }
 
   /**
-   * Until a new boot is recorded, it is evidence that the node is lost. That must not fail a call that
-   * begins after the reboot, and would succeed a moment later.
+   * Until a new boot is recorded, it is evidence that the node is lost. That must not fail a call, because
+   * an earlier attempt may have reached the new boot, which then runs the step.
    */
   async function awaitBootRecord(node_uuid: string, signal: AbortSignal): Promise<void> {
     const until_ms = env.now_ms() + boot_record_timeout_ms;
@@ -140,8 +140,8 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     send: (member: number, options: { timeout_ms: number; signal: AbortSignal }) => Promise<T>,
   ): Promise<T> {
     const minutes = verb === 'ping' ? undefined : verbTraits(verb).attempt_minutes;
-    if (deps.evidence(node_uuid)?.kind === 'boot') await awaitBootRecord(node_uuid, signal);
     for (let attempt = 0; ; attempt += 1) {
+      if (deps.evidence(node_uuid)?.kind === 'boot') await awaitBootRecord(node_uuid, signal);
       if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
       const node = state.get('nodes', node_uuid);
       if (!node) throw new NodeCallError('node-lost', `node ${node_uuid} is no longer in the cluster`);
