@@ -35,7 +35,12 @@ export async function awaitNeededReports(
 ): Promise<void> {
   const { ports, state } = ctx;
   const ha = haParams(state);
-  const isKnown = (uuid: string): boolean => ports.live(uuid) !== undefined || ports.evidence(uuid) !== null;
+  function isKnown(uuid: string): boolean {
+    const evidence = ports.evidence(uuid);
+    // A plan that was made before a new boot is recorded would name the former boot. Its change of owner
+    // would then be refused, after the guest has been stopped.
+    return evidence === null ? ports.live(uuid) !== undefined : evidence.kind !== 'boot';
+  }
   await ctx.until(() => nodes.every(isKnown), Math.max(timeout_ms, horizonMs(ha, ha)), 'a heartbeat');
 }
 

@@ -123,6 +123,31 @@ test('a leader that has heard nobody yet places a new instance when it has', asy
   assert.equal(world.job(id).status, 'success');
 });
 
+/** Lets the jobs run until the fake clock has advanced by `ms`. */
+async function letPass(world, ms) {
+  const { now_ms } = world.ports();
+  const until_ms = now_ms() + ms;
+  await settle(world, () => now_ms() >= until_ms);
+}
+
+test('a failover to a node that has just rebooted waits until the new boot is recorded', async () => {
+  const world = createFakeWorld(2);
+  const db = world.addInstance('db');
+  const target = world.state.get('nodes', node_uuid(2));
+  // The heartbeat that announces the new boot also brings a report.
+  const reports = new Map([1, 2].map((at) => [node_uuid(at), world.ports().live(node_uuid(at))]));
+  world.evidence.set(target.uuid, { kind: 'boot', text: 'n2 has rebooted' });
+  lead(world, 2, { live: (uuid) => reports.get(uuid) });
+  const [id] = world.submit([{ OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'db', target_node: 'n2' }]);
+  await letPass(world, 1_000);
+  world.evidence.delete(target.uuid);
+  world.apply({ type: 'node-boot', time: 1, uuid: target.uuid, boot: target.boot + 1 });
+  await settle(world, () => ended(world, id));
+  assert.equal(world.job(id).status, 'success', JSON.stringify(world.job(id).ops[0].result));
+  const { node, boot } = world.state.get('instances', db).owner;
+  assert.deepEqual([node, boot], [target.uuid, target.boot + 1]);
+});
+
 for (const op of [
   { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'db', target_node: 'n2' },
   {
@@ -143,9 +168,7 @@ for (const op of [
     lead(world, 2);
     const [id] = world.submit([op]);
     await settle(world, () => world.job(id).status === 'running');
-    let rounds = 0;
-    // Each round of `settle` asks 20 times and advances the clock by 250 ms.
-    await settle(world, () => ++rounds > 20 * 32);
+    await letPass(world, 8_000);
     assert.equal(world.job(id).status, 'running');
     world.silent.delete(node_uuid(2));
     await settle(world, () => ended(world, id));

@@ -196,7 +196,7 @@ for (const [reason, failing, unmounted] of [
 ]) {
   for (const leaders of [1, 2]) {
     const change = leaders === 1 ? '' : ', even under a new leader';
-    test(`the node that a repair chooses when its target ${reason} is not drained before the guest arrives${change}`, async () => {
+    test(`if the first target of a repair ${reason}, a drain of the next target waits for the guest${change}`, async () => {
       const world = createFakeWorld(3);
       world.addInstance('web');
       world.nodes.get(node_uuid(2)).unmounted = unmounted;
