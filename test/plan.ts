@@ -601,5 +601,5 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/web-ui-settings.test.ts': { covers: ['ui'], needs: ['chromium'] },
   'test/hosts/web-ui-warnings.test.ts': { covers: ['ui'], needs: ['chromium'] },
   'test/hosts/web-ui-instances.test.ts': { covers: ['ui', 'api'], needs: ['chromium'], alone: true },
-  'test/hosts/xen.test.ts': { covers: ['xen'], needs: ['kernel'], alone: true, release_only: true },
+  'test/hosts/xen.test.ts': { covers: ['xen'], needs: ['kernel', 'socat'], alone: true, release_only: true },
 };
