@@ -462,7 +462,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/terraform/instances.test.ts': { covers: ['terraform', 'instances'], needs: ['tofu'] },
   'test/terraform/sites.test.ts': { covers: ['terraform', 'sites'], needs: ['tofu'] },
   'test/terraform/outages.test.ts': { covers: ['terraform', 'remote'], needs: ['tofu'] },
-  'test/terraform/resources.test.ts': { covers: ['terraform', 'api'], needs: ['tofu'] },
+  'test/terraform/resources.test.ts': { covers: ['terraform', 'api'], needs: ['tofu', 'curl'] },
   'test/hosts/ansible.test.ts': { covers: ['remote'], needs: ['ansible'] },
   'test/hosts/backup-files/browse.test.ts': { covers: ['browsing'], needs: ['guestfs'] },
   'test/hosts/backup-encryption.test.ts': { covers: ['backups'], needs: ['s3'] },
