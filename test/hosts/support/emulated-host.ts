@@ -31,6 +31,12 @@ const kvm_modules = [
  * the host hangs.
  */
 const periodic_timer = 'nohz=off highres=off';
+/**
+ * With a thread for each CPU, QEMU 7.2 and 10 can keep an outdated translation of code that another CPU has
+ * changed. The kernel patches itself when the first KVM guest starts, and then runs into a removed breakpoint
+ * forever. A host without KVM keeps its threads, because one thread is too slow for an agent.
+ */
+const one_thread = 'tcg,thread=single';
 export const systemd = '/lib/systemd/systemd';
 const status_marker = 'emulated host: the command ended with status ';
 
@@ -55,12 +61,12 @@ export interface HostOptions {
 
 function hardware({ numa }: HostOptions): readonly string[] {
   const amd = ['-cpu', 'EPYC,+svm,+npt'];
-  if (numa === undefined) return amd;
+  if (numa === undefined) return ['-accel', 'tcg', ...amd];
   const { cores_each, threads_per_core } = numa;
   const each = cores_each * threads_per_core;
   return [
     // QEMU cannot emulate the threads of an AMD processor.
-    ...(threads_per_core > 1 ? ['-cpu', 'Nehalem'] : amd),
+    ...(threads_per_core > 1 ? ['-accel', 'tcg', '-cpu', 'Nehalem'] : ['-accel', one_thread, ...amd]),
     '-smp',
     `${2 * each},sockets=2,cores=${cores_each},threads=${threads_per_core}`,
     ...[0, 1].flatMap((node) => [
@@ -186,8 +192,6 @@ export async function runInEmulatedHost(
         '-nodefaults',
         '-no-user-config',
         '-no-reboot',
-        '-accel',
-        'tcg',
         ...hardware(options),
         '-m',
         '2048',
